@@ -11,7 +11,7 @@ _MAX_NAMED_FRIENDS = 5
 
 
 def describe_removal(person: Person, name: str) -> list[str]:
-    """Return a clause for each change that a block has just made in the user's teams."""
+    """Return a clause for each change that a block has just made in the user's teams, and its warnings."""
     clauses = []
     if person.removed_from:
         clauses.append(
@@ -20,7 +20,7 @@ def describe_removal(person: Person, name: str) -> list[str]:
     if person.deleted_team_items:
         items = count(person.deleted_team_items, "page or file", "pages and files")
         clauses.append(f"this computer no longer has {items} in your teams that only {name} wrote")
-    return clauses
+    return [*clauses, *person.warnings]
 
 
 def describe_ties(person: Person, name: str) -> Iterator[str]:

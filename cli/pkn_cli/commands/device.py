@@ -43,6 +43,7 @@ from pkn_protocol.control.devices import (
     RenameDeviceRequest,
 )
 from pkn_protocol.control.invitations import Invitation
+from pkn_protocol.control.people import MUST_UPGRADE
 from pkn_protocol.control.status import RECOVERY_WORDS, STATUS, RecoveryWordsRequest
 
 
@@ -122,6 +123,8 @@ def _describe_state(machine: OwnDevice) -> str:
         return this_computer()
     if machine.connected:
         return "connected"
+    if machine.must_upgrade:
+        return MUST_UPGRADE
     return "not met yet" if machine.last_seen is None else describe_absence(ago(machine.last_seen))
 
 
@@ -213,7 +216,10 @@ def remove(
     removed_device = app.read_result(RemovedDevice, reply)
     app.say(f"{sanitized(removed_device.name)} is removed: {_describe_record_counts(removed_device)}")
     app.say(f"The people you trust get new keys: {sanitized(', '.join(removed_device.trusted)) or 'nobody'}")
-    app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
+    for warning in removed_device.warnings:
+        app.note(sanitized(warning))
+    if not removed_device.needs_upgrade:
+        app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
     app.note(f"check who is in your teams: {typed('team list')}")
 
 

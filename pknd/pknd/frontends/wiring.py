@@ -124,6 +124,8 @@ class FrontendServices:
         report.add_check(network.mailboxes.alerts)
         report.add_check(network.redating.alerts)
         report.add_check(network.observer.alerts)
+        report.add_check(network.peer_list.upgrade_alerts)
+        report.add_check(network.device_invitations.servers.alerts)
         report.add_check(import_export.folders.list_alerts)
         report.add_check(lambda: deleted_file_alerts(env))
         report.add_check(network.port_mapper.alerts)

@@ -48,6 +48,8 @@ class Undelivered:
     """At the stage left-with-helper, the names of the helpers who have the changes."""
     needs_meeting: bool = field(default=False, kw_only=True)
     """Whether a reader can get the changes, or their key, only from the user, although a helper has them."""
+    needs_upgrade: bool = field(default=False, kw_only=True)
+    """Whether all readers must upgrade before they can connect, so that waiting for them is in vain."""
 
     @property
     def mark(self) -> str:

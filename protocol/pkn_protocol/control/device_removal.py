@@ -52,7 +52,8 @@ class RemovedDevice:
     retractions, vouches and profiles are counted. `last_kept` and `last_deleted` list the records of each
     group that arrived last.
 
-    `trusted` lists the people who get the new keys, and is empty in a dry run.
+    `trusted` lists the people who get the new keys, and is empty in a dry run. `needs_upgrade` says that all
+    friends and colleagues must upgrade before one of them can get the removal and pass it on.
     """
 
     id: str
@@ -65,6 +66,7 @@ class RemovedDevice:
     dry_run: bool
     trusted: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+    needs_upgrade: bool = False
 
 
 REMOVE_DEVICE = Route(

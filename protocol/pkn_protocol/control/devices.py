@@ -23,6 +23,8 @@ class OwnDevice:
     added: int
     last_seen: int | None = None
     removed: int | None = None
+    must_upgrade: bool = False
+    """Whether the computer last ran a release that is too old to connect."""
 
 
 @dataclass(frozen=True, slots=True)

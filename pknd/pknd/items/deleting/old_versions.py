@@ -31,6 +31,7 @@ from pknd.items.publishing.publisher import Publisher
 from pknd.items.references import check_exact_title, find_item, find_record, is_old_id
 from pknd.items.remarks.note_warnings import warn_of_note_copies
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.peer_releases import warn_unheard_deletion
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
@@ -81,12 +82,11 @@ class OldVersions:
             await store.erase_traces()
             is_shared = bool(old_versions) and notice.record.audience != PRIVATE
             quote_warnings = await store.read(partial(self._warn_of_quotes, items=[notice]))
+            copy_warnings = (_COPIES_REMAIN_WARNING, *quote_warnings) if is_shared else ()
             return Dropped(
                 cid_text(notice.record.item_id),
                 len(old_versions),
-                (_COPIES_REMAIN_WARNING, *quote_warnings, *signature_warnings)
-                if is_shared
-                else signature_warnings,
+                (*copy_warnings, *signature_warnings, *await self._warn_unheard(old_versions)),
             )
         plan, head, foreign_versions = await store.read(partial(self._plan_drop, ref=ref))
         item = cid_text(plan.state.item)
@@ -111,11 +111,17 @@ class OldVersions:
         ):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
         notes += await store.read(partial(self._warn_of_quotes, items=[head, *move_notices]))
+        notes += await self._warn_unheard(old_versions)
         return Dropped(
             item,
             len(old_versions),
             (*dict.fromkeys(signature_warnings), *notes, *attachment_warnings, *lost_note_warnings),
         )
+
+    async def _warn_unheard(self, versions: tuple[Record, ...]) -> tuple[str, ...]:
+        view = self._publisher.people
+        audiences = [version.audience for version in versions]
+        return await self._env.store.read(lambda db: warn_unheard_deletion(db, view, audiences))
 
     async def preview_drop(self, ref: str) -> DropPlan:
         """Warn of the notes that would be deleted along with the old versions of a question.

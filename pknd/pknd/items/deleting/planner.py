@@ -52,6 +52,7 @@ from pknd.items.remarks.note_warnings import (
 from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.editors import is_admin, is_own
 from pknd.social.circles.members.read_only import has_reader_role
+from pknd.social.trust.peer_releases import warn_unheard_deletion
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.items.states import current_version, state_of
@@ -128,6 +129,8 @@ class DeletionPlanner:
                 annexes = self.plan_annexes(db, retracted_items, erases_others=erases_others)
                 files += self.plan_annexes(db, erased_items, erases_others=erases_others) + annexes
             plans += [plan for _, plan in files if isinstance(plan, Erasure)]
+            audiences = [plan.state.audience for plan in plans if plan.dropped]
+            audiences += (retraction.audience for retraction in retractions)
             return DeletionPlan(
                 request,
                 search,
@@ -136,7 +139,7 @@ class DeletionPlanner:
                 annexes,
                 files,
                 problems,
-                build_warnings(db, view, plans),
+                [*build_warnings(db, view, plans), *warn_unheard_deletion(db, view, audiences)],
                 drops_records=any(plan.dropped for plan in plans),
             )
 

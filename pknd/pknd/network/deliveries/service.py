@@ -35,6 +35,7 @@ from pknd.network.channel.network import Network
 from pknd.network.deliveries.receipts import Receipts, recipients
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
+from pknd.social.trust.peer_releases import DueUpgrades, read_due_upgrades
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.admission.removed_devices import removed_devices
@@ -146,6 +147,7 @@ class _Obstacles(NamedTuple):
     untrusting: frozenset[AuthorId] = frozenset()
     """The people who had not trusted the user when they last met. Colleagues fetch texts anyway."""
     parcels: _Parcels = _Parcels()
+    upgrades: DueUpgrades = DueUpgrades()
 
 
 _FULLY_DELIVERED_STAGES = PageStages(None, None, {})
@@ -456,6 +458,7 @@ class Deliveries:
             return _Obstacles(
                 untrusting.difference(*view.colleagues.values()),
                 _Parcels.read(db, view, only) if needs_parcels else _Parcels(),
+                read_due_upgrades(db),
             )
 
         return _Obstacles() if self._store.is_damaged else await self._store.read(read)
@@ -481,6 +484,9 @@ class Deliveries:
             reason = (
                 f"{reason}; {missing_trust}" if reason else f"{missing_trust}, so the whole text may wait"
             )
+        needs_upgrade = stage != DeliveryStage.MAILBOX and obstacles.upgrades.are_all_cut_off(readers)
+        if needs_upgrade:
+            reason = obstacles.upgrades.demand(view, readers)
         is_doubtful = bool(helpers and self._courier.find_doubtful_readers(helpers, audience))
         is_fetched_soon = not (readers - untrusting).isdisjoint(self._network.connected_authors())
         return Undelivered(
@@ -496,6 +502,7 @@ class Deliveries:
             needs_trust=bool(untrusting_readers) and not is_fetched_soon,
             helpers=tuple(sorted(map(view.label, helpers))),
             needs_meeting=bool(helpers) and (is_doubtful or obstacles.parcels.need_meeting(view, audience)),
+            needs_upgrade=needs_upgrade,
         )
 
     def _is_online(self, audience: str) -> bool:

@@ -24,7 +24,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
-from pknd.base.version import VERSION
+from pknd.base.version import VERSION, explain_refusal
 from pknd.formats.http_client.routes import RouteChooser
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.errors import ConnectionClosed
@@ -198,6 +198,8 @@ class DeviceJoin:
                 connection = await dial_inviter(network, partial(dial_through, network), self.invitation)
             return connection, await self._send_join_request(connection, seed)
         except InviterNotReached as error:
+            if handlers.refusal:
+                raise handlers.refusal from None
             problems = "; ".join(f"{unreached.address}: {unreached.problem}" for unreached in error.problems)
             raise DomainError(
                 ErrorCode.UNREACHABLE,
@@ -263,10 +265,22 @@ class _GuestHandlers:
         self._invitation = invitation
         self.inviter: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
         """The first connection, which is the inviter's if the invitation is for a server."""
+        self.refusal: DomainError | None = None
+        """The error for an inviter that has proved too old."""
 
     def check_peer(self, peer: PeerAuthenticated) -> None:
         if self._invitation.is_for_server and not self._invitation.is_by(peer.author):
             raise ChannelError(CloseCode.GOING_AWAY, "pkn there is being set up")
+        if reason := explain_refusal(peer.agent):
+            if self._invitation.is_by(peer.author):
+                self._refuse_inviter(reason)
+            raise ChannelError(CloseCode.NO_COMMON_VERSION, reason)
+
+    def _refuse_inviter(self, reason: str) -> None:
+        advice = "upgrade pkn on your other computer, and make a new invitation there"
+        self.refusal = DomainError(ErrorCode.UNREACHABLE, reason, advice)
+        if self._invitation.is_for_server and not self.inviter.done():
+            self.inviter.set_exception(self.refusal)
 
     def on_removal_claimed(self, removal: bytes) -> None:
         pass

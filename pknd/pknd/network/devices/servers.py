@@ -6,9 +6,10 @@ import asyncio
 import sqlite3
 from dataclasses import dataclass
 
-from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.alerts import AlertKind
+from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.people import Found
-from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
@@ -28,6 +29,8 @@ class _Server:
     address: tuple[str, int]
     device: DeviceId | None = None
     """The server's key, once it is admitted."""
+    refusal: str | None = None
+    """The reason why the server's release was refused, if it was."""
 
 
 class InvitedServers:
@@ -49,6 +52,17 @@ class InvitedServers:
         if server := self._servers_by_invitation.get(invitation_number):
             server.device = device
             add_address(db, device, self._env.keys.author, join_address(*server.address), Found.MANUAL)
+
+    async def alerts(self) -> list[Alert]:
+        """Name the invited servers that must upgrade, since no command waits here for their joining."""
+        return [
+            AlertKind.MUST_UPGRADE.fault(
+                f"the server at {join_address(*server.address)} cannot join: {server.refusal}",
+                "upgrade pkn there, and join again",
+            )
+            for server in self._servers_by_invitation.values()
+            if server.refusal
+        ]
 
     async def stop(self) -> None:
         await self._tasks.stop()
@@ -73,7 +87,10 @@ class InvitedServers:
             connection = await self._network.dial(*server.address)
         except (ChannelError, OSError) as error:
             log.event("devices.server_not_reached", LogLevel.DEBUG, error=str(error))
+            if isinstance(error, ChannelError) and error.code is CloseCode.NO_COMMON_VERSION:
+                server.refusal = error.reason
             return False
+        server.refusal = None
         if connection.peer.device == server.device:
             await self._directory.remember_manual_peer(connection, server.address)
             return True

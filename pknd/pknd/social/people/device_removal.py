@@ -26,6 +26,7 @@ from pknd.social.people.devices import Devices, find_device
 from pknd.social.people.removal_plan import Cutoff, RemovalPlan, choose_cutoff, plan_removal
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.peer_releases import read_due_upgrades
 from pknd.storage.backup.words_state import unlock_author_key
 from pknd.storage.environment import Environment
 from pknd.storage.own_records import OwnRecords
@@ -110,6 +111,14 @@ class DeviceRemoval:
                 self._peer_sync.reconnect()
             trusted_names = sorted(self._people.view.label(person) for person in self._people.view.trusted)
         is_recovered_identity = await env.store.read(recovery_progress) is not None
+        view = self._people.view
+        upgrades = await env.store.read(read_due_upgrades)
+        people_to_tell = view.friends_and_colleagues - view.blocked - {view.me}
+        warnings = list(_warn_of_unsent_notes(device_to_remove, is_removed=not request.dry_run))
+        if request.dry_run:
+            warnings += (*_plan_warnings(plan, recovered=is_recovered_identity), *loss_warnings)
+        else:
+            warnings += upgrades.warn_unheard(view, people_to_tell, "the removal")
         return RemovedDevice(
             id=device_to_remove.id,
             name=device_to_remove.name,
@@ -120,9 +129,8 @@ class DeviceRemoval:
             last_deleted=tuple(plan.deleted.last),
             dry_run=request.dry_run,
             trusted=tuple(trusted_names),
-            warnings=(*_plan_warnings(plan, recovered=is_recovered_identity), *loss_warnings)
-            if request.dry_run
-            else (),
+            warnings=tuple(warnings),
+            needs_upgrade=upgrades.are_all_cut_off(people_to_tell),
         )
 
     def _loss_warnings(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
@@ -218,6 +226,17 @@ def _find_roster_intruders(db: sqlite3.Connection, void_ids: Collection[Cid]) ->
         else:
             members[roster.circle] = set(roster.members)
     return added_people_by_circle
+
+
+def _warn_of_unsent_notes(device: OwnDevice, *, is_removed: bool) -> Iterator[str]:
+    """Warn that a computer which must upgrade could not hand over what was written on it lately."""
+    if not device.must_upgrade:
+        return
+    if is_removed:
+        advice = "if you still have it, export them there before you wipe it"
+    else:
+        advice = "if you still have it, upgrade pkn there and let the two computers meet first"
+    yield f"{device.name} is too old to connect, so it may hold unsent notes; {advice}"
 
 
 def _plan_warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:

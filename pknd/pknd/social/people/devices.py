@@ -15,12 +15,13 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.errors import DomainError
+from pknd.base.version import is_too_old
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admission.removed_devices import is_removal_complete, removed_at
 from pknd.storage.store.records.admission.void_records import has_void_writing
 from pknd.storage.store.settings import OWN_KEY
 from pknd.storage.store.social.device_names import device_names, set_device_name
-from pknd.storage.store.social.peers import get_peer
+from pknd.storage.store.social.peers import PeerRow, get_peer
 
 MAX_NAME_CHARS = 64
 _MIN_ID_DIGITS = 4
@@ -121,18 +122,23 @@ class Devices:
             " WHERE device.author = ? ORDER BY time, device",
             (keys.author,),
         ).fetchall()
-        return tuple(
-            OwnDevice(
-                id=device.hex(),
-                name=names.get(device, device.hex()[:8]),
-                this=device == keys.device,
-                connected=self._is_connected(device),
-                added=added_at,
-                last_seen=None if (peer := get_peer(db, device)) is None else peer.last_seen,
-                removed=removed_at(db, keys.author, device),
+        devices = []
+        for device, added_at in rows:
+            peer = get_peer(db, device) or PeerRow(device)
+            removal_time = removed_at(db, keys.author, device)
+            devices.append(
+                OwnDevice(
+                    id=device.hex(),
+                    name=names.get(device, device.hex()[:8]),
+                    this=device == keys.device,
+                    connected=self._is_connected(device),
+                    added=added_at,
+                    last_seen=peer.last_seen,
+                    removed=removal_time,
+                    must_upgrade=device != keys.device and removal_time is None and is_too_old(peer.version),
+                )
             )
-            for device, added_at in rows
-        )
+        return tuple(devices)
 
 
 def find_device(devices: Sequence[OwnDevice], ref: str) -> OwnDevice:

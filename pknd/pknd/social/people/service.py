@@ -43,6 +43,7 @@ from pknd.social.trust.own_circles import (
     retire_trusted_key,
     write_grants,
 )
+from pknd.social.trust.peer_releases import read_due_upgrades
 from pknd.social.trust.references import find_person, is_known_key_prefix
 from pknd.social.trust.ties import common_teams, remaining_ties
 from pknd.social.trust.view import PeopleView, read_view
@@ -365,7 +366,11 @@ class People:
         await self.refresh()
         await self.changed.notify()
         await self.note_refusal()
-        return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
+        warnings = await self._warn_unheard(self.view.trusted if was_vouch_withdrawn else (), "this")
+        return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn, warnings=warnings)
+
+    async def _warn_unheard(self, people: Iterable[AuthorId], event: str) -> tuple[str, ...]:
+        return (await self._env.store.read(read_due_upgrades)).warn_unheard(self.view, people, event)
 
     async def note_refusal(self) -> None:
         """Note a block, an untrust or a device's removal, so that a shutdown can tell whether it has left."""
@@ -413,13 +418,17 @@ class People:
         await self.on_circles_changed(grants)
         await self.note_refusal()
         teams_after = common_teams(self.view, author)
+        teams_left = [team for circle, team in teams_before.items() if circle not in teams_after]
+        # Others learn only of the block's effects: a removal from a team, and the end of a vouch.
+        people_to_tell = {member for team in teams_left for member in team.people}
+        if was_vouch_withdrawn:
+            people_to_tell |= self.view.trusted
         return replace(
             await self._describe(author),
             vouch_withdrawn=was_vouch_withdrawn,
             deleted_team_items=deleted_team_items,
-            removed_from=tuple(
-                team.name for circle, team in teams_before.items() if circle not in teams_after
-            ),
+            removed_from=tuple(team.name for team in teams_left),
+            warnings=await self._warn_unheard(people_to_tell, "what the block has changed"),
         )
 
     async def unblock(self, ref: str) -> Person:

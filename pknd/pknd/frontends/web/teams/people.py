@@ -156,7 +156,8 @@ async def _handle_action(request: web.Request) -> web.StreamResponse:
     ref = request.match_info["person"]
     match request.match_info["act"]:
         case "untrust":
-            await people.untrust(ref)
+            person = await people.untrust(ref)
+            return context.redirect_with_warnings(request, f"/people/{ref}", person.warnings)
         case "block":
             person = await people.block(ref)
             name = (await context.known_people()).display_name(person)

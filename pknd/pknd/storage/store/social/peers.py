@@ -53,6 +53,12 @@ def peers(db: sqlite3.Connection) -> list[PeerRow]:
     return [_peer_from_row(row) for row in rows]
 
 
+def reported_versions(db: sqlite3.Connection) -> list[tuple[AuthorId, DeviceId, str | None, int | None]]:
+    """List the owner, key, last reported version and last contact of each device whose owner is known."""
+    query = "SELECT author, device, version, last_seen FROM peer WHERE author IS NOT NULL"
+    return db.execute(query).fetchall()
+
+
 def known_helpers(db: sqlite3.Connection) -> dict[DeviceId, AuthorId | None]:
     """Map the devices that last called themselves helpers to their owners."""
     query = "SELECT device, author FROM peer WHERE is_helper ORDER BY last_seen DESC LIMIT ?"
