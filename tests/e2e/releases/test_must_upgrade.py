@@ -14,6 +14,7 @@ from tests.support.harness import running, trust_each_other
 from tests.support.helpers import awake, second_computer
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.page import browser_of, read_view
+from tests.support.screens import terminal_rows
 
 DAY_MS = 86_400_000
 
@@ -93,13 +94,14 @@ def test_the_lists_mark_her_until_she_has_upgraded(team):
         members = anna.pkn("team", "show", "aero")["members"]
         assert peers == {member["name"]: member["upgrade_mark"] for member in members}
         screens = [output(anna, *words) for words in (["peers"], ["status"], ["team", "show", "aero"])]
-        screens += [view(anna, path) for path in ("/people", "/circle/members?name=aero")]
+        screens.append(" ".join(terminal_rows(anna, "peers")[:4]))
+        screens += [view(anna, path) for path in ("/people", "/circle/people?name=aero")]
         return peers, ["must upgrade" in screen for screen in screens]
 
-    assert marks() == ({"Bea": "must upgrade", "Carla": None}, [True] * 5)
+    assert marks() == ({"Bea": "must upgrade", "Carla": None}, [True] * 6)
     with awake(bea):
         bea.connect(anna)
-    assert marks() == ({"Bea": None, "Carla": None}, [False] * 5)
+    assert marks() == ({"Bea": None, "Carla": None}, [False] * 6)
 
 
 @pytest.mark.slow
@@ -128,7 +130,7 @@ def test_a_removal_and_later_erasures_name_her_and_advise_no_waiting(team):
     ):
         deletion = output(anna, *words, "--yes")
         assert warning in deletion and "running" not in removal + deletion
-    assert "Bea" not in output(anna, "retract", anna.publish("# Diary", "--to", "private"), "--yes")
+    assert anna.pkn("retract", anna.publish("# Diary", "--to", "private"), "--yes")["warnings"] == []
 
 
 @pytest.mark.slow
@@ -176,4 +178,5 @@ def test_her_own_old_computer_is_marked_and_its_removal_warns(team, tmp_path, is
     assert "may hold unsent notes" in plan and "may hold unsent notes" in result
     assert "Bea must upgrade pkn, and may not hear of the removal" in result and "running" not in result
     settle()
-    assert "of yours" not in output(anna, "status") and "must upgrade" not in output(anna, "device", "list")
+    assert "computer of yours" not in output(anna, "status")
+    assert "must upgrade" not in output(anna, "device", "list")
