@@ -20,12 +20,15 @@ from pknd.base import (
 from pknd.base.crashes import exit_at_sigterm
 from pknd.base.tasks import STREAKS, Loop, run_with_restarts
 from pknd.base.version import VERSION
+from pknd.cleanups.runner import Cleanups
+from pknd.cleanups.upgrade import Upgrade
 from pknd.frontends.control.server import serve_control_api
 from pknd.frontends.wiring import FrontendServices
 from pknd.import_export_wiring import ImportExportServices
 from pknd.items.wiring import ItemServices
 from pknd.network.wiring import open_network
 from pknd.search_wiring import SearchServices
+from pknd.social.people.writing_loops import writing_loop
 from pknd.social.wiring import open_social
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -64,6 +67,7 @@ class Daemon:
         """Open the subsystems, serve users and peers until `stop` is called, and close the subsystems."""
         STREAKS.set({})  # All tasks of this daemon inherit the dictionary, and count their failures in it.
         await self._open_subsystems()
+        await self.cleanups.run_before_serving()
         await self._listen_for_peers()
         try:
             await self._serve_until_stopped()
@@ -94,6 +98,7 @@ class Daemon:
         self.frontends = FrontendServices(
             storage, self.social, self.network, self.items, self.search, self.import_export, stop=self.stop
         )
+        self.cleanups = Cleanups(Upgrade(storage.env, self.social.people, self.network, self.items.publisher))
 
     async def _listen_for_peers(self) -> None:
         """Load the saved peers, and open the port for other machines."""
@@ -139,6 +144,7 @@ class Daemon:
             | self.storage.loops
             | self.import_export.loops
             | self.frontends.loops
+            | {"clean-ups": writing_loop(self.social.people, self.cleanups.run_remaining)}
         )
 
     async def _close_subsystems(self) -> None:

@@ -6,6 +6,7 @@ import re
 import sqlite3
 from contextlib import closing
 
+from pknd.cleanups.runner import list_steps
 from pknd.storage.store.engine.migration import MIGRATIONS, migrate
 
 _HEAD = """-- The schema of pkn.db, with which a new home begins. docs/spec/disk.md explains the tables.
@@ -14,9 +15,10 @@ _HEAD = """-- The schema of pkn.db, with which a new home begins. docs/spec/disk
 _FIRST_ROWS = """
 INSERT INTO roster_stamp VALUES (randomblob(16));
 INSERT INTO last_deleted_record VALUES (0);
+INSERT INTO cleanup VALUES {steps};
 INSERT INTO _sqlite_migrations (migration_set, name, applied_at)
 SELECT 'pkn', column1, datetime() FROM (VALUES
-{}
+{migrations}
 );
 """
 
@@ -35,7 +37,9 @@ def schema_file() -> str:
             " ORDER BY parent.rowid, entry.type = 'trigger', entry.rowid"
         ).fetchall()
     names = ",\n".join(f"    ('{file.stem}')" for file in MIGRATIONS)
-    return _HEAD + "".join(_statement(kind, sql) for kind, sql in rows) + _FIRST_ROWS.format(names)
+    steps = ", ".join(f"({number})" for number in list_steps())
+    first_rows = _FIRST_ROWS.format(steps=steps, migrations=names)
+    return _HEAD + "".join(_statement(kind, sql) for kind, sql in rows) + first_rows
 
 
 def _statement(kind: str, sql: str) -> str:

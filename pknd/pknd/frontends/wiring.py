@@ -100,10 +100,8 @@ class FrontendServices:
         """Register the services' sources of alerts with the status report."""
         env = self._env
         report = self.report
-        report.add_check(items.misread_items.status_alerts)
-        report.add_check(items.misread_items.all_alerts, slow=True)
-        report.add_check(items.shared_mails.alerts)
-        report.add_check(items.service.old_versions.alerts, slow=True)
+        report.add_check(items.shared_by_mistake.status_alerts)
+        report.add_check(items.shared_by_mistake.all_alerts, slow=True)
         report.add_check(lambda: items.media.alerts(env.keys.author), slow=True)
         report.add_check(items.broken_libraries.try_all, slow=True)
         report.add_check(items.broken_libraries.alerts)

@@ -22,7 +22,6 @@ from pknd.base.threads import release_free_memory, wait_for_thread
 from pknd.importing.document_facts import DocumentFacts
 from pknd.importing.file_selection import SelectedFiles
 from pknd.importing.job import ImportJob
-from pknd.importing.matching.older_sources import migrate_sources
 from pknd.importing.other_programs.converted_exports import ConvertedExports
 from pknd.importing.other_programs.exports import ExportConverter, collapse_export_paths
 from pknd.importing.plan_cache import PlanCache, PlanCacheKeeper
@@ -192,7 +191,6 @@ class Importer:
         yield await asyncio.to_thread(report, job, read, matched, plan, applied)
 
     async def _plan(self, job: ImportJob) -> AsyncGenerator[Progress | _Planned, None]:
-        await migrate_sources(self._env, keep_metadata=self._publisher.keep_metadata)
         found = await asyncio.to_thread(find_files, job)
         if not job.request.dry_run:
             await remember_left_out(job, found.left_out)

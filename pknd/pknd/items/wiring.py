@@ -17,6 +17,7 @@ from pknd.items.audience_changes.missed_notices import MissedNotices
 from pknd.items.audience_changes.notebook import TrustedNotes
 from pknd.items.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.items.audience_changes.service import AudienceChanger
+from pknd.items.audience_changes.shared_by_mistake import SharedByMistake
 from pknd.items.contents.broken_libraries import BrokenLibraries
 from pknd.items.contents.previews import Media
 from pknd.items.deleting.kept_words import ErasedWorkSaver
@@ -25,9 +26,6 @@ from pknd.items.drafts.service import Drafts
 from pknd.items.drafts.sweeping import DraftSweeper
 from pknd.items.editing.joins import JoinPublisher
 from pknd.items.editing.service import EditingService
-from pknd.items.legacy.misread import MisreadItemAlerts
-from pknd.items.legacy.shared_mails import SharedMailsAlert
-from pknd.items.legacy.web_pages import convert_web_pages
 from pknd.items.live.colleagues import Colleagues
 from pknd.items.live.service import LiveEditing
 from pknd.items.publishing.publisher import Publisher
@@ -161,8 +159,7 @@ class ItemServices:
         self.audience_changer = AudienceChanger(env, self.publisher, self.service, self.service.deleting)
         self.repeated_audience_changes = RepeatedAudienceChanges(env, self.audience_changer)
         self.trusted_notes = TrustedNotes(env, self._people, self.audience_changer)
-        self.misread_items = MisreadItemAlerts(env, self._people)
-        self.shared_mails = SharedMailsAlert(env)
+        self.shared_by_mistake = SharedByMistake(env, self._people)
         self.postponed_narrowing = PostponedNarrowing(env.store, self._people, self.service.retracting)
 
     def _background_loops(self) -> dict[str, Loop]:
@@ -182,9 +179,6 @@ class ItemServices:
             "audience changes": writing_loop(
                 people, partial(self.repeated_audience_changes.run, network.caught_up_with_devices)
             ),
-            "misread": self.misread_items.run,
-            "shared mails": self.shared_mails.run,
-            "web pages": writing_loop(people, partial(convert_web_pages, env, publisher)),
             "joins": writing_loop(people, partial(join_publisher.run, network.sync)),
             "missed notices": writing_loop(
                 people, partial(missed_notices.run, network.sync.wait_until_caught_up)

@@ -33,7 +33,6 @@ from pknd.storage.store.records.quotas.floors import all_floors
 from pknd.storage.store.records.quotas.forgetting import (
     forget_stranger,
     tombstone_bytes,
-    trim_blocked,
     trim_tombstones,
 )
 from pknd.storage.store.records.quotas.retention import (
@@ -115,7 +114,7 @@ class Retention:
         )
         await self._env.store.write(partial(forget_ended_requests, now=now))
         tombstone_sizes = await self._env.store.read(tombstone_bytes)
-        await self._trim_blocked_and_tombstones(tombstone_sizes)
+        await self._trim_tombstones(tombstone_sizes)
         forgotten_count = await self._forget_strangers(tombstone_sizes, now)
         freed_bytes = await self._make_room(0)
         # Blocking frees pages too.
@@ -199,15 +198,13 @@ class Retention:
                 "free some space there; nothing was stored",
             )
 
-    async def _trim_blocked_and_tombstones(self, mark_bytes: Mapping[AuthorId, int]) -> None:
-        """Delete the data of blocked people that earlier releases kept, and trim excessive tombstones.
+    async def _trim_tombstones(self, mark_bytes: Mapping[AuthorId, int]) -> None:
+        """Trim excessive tombstones.
 
         A tombstone marks a retracted item. `mark_bytes` has the size of each author's tombstones.
         """
         view = self._people.view
         max_disk = self._max_disk()
-        for author in view.blocked:
-            await self._env.store.write(partial(trim_blocked, author=author))
         for author, size in mark_bytes.items():
             quota = view.quotas[author].bytes if author in view.quotas else max_disk
             if author != view.me and size > close_cap(quota, max_disk=max_disk):

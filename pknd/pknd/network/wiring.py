@@ -39,7 +39,6 @@ from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.devices.refusals import RefusalDelivery
 from pknd.network.devices.servers import InvitedServers
-from pknd.network.devices.stray_records import StrayRecords
 from pknd.network.invitations.accepting import JoinService
 from pknd.network.invitations.addresses import own_addresses
 from pknd.network.invitations.admission import InvitationHost, PersonAdmission
@@ -307,7 +306,6 @@ class NetworkServices:
             list_helpers=lambda: self.courier.list_helpers(),
         )
         self.exchange = StateExchange(env, self._config, self._on_own_state_changed)
-        self._stray_records = StrayRecords(env, people, self.channel, self.exchange, self.sync.announce)
         self.caught_up_with_devices = partial(
             caught_up_with_devices, env, self.channel, self.dialer, self.sync, self.exchange
         )
@@ -424,7 +422,6 @@ class NetworkServices:
             "readers' losses": self.courier.losses.hear_others,
             "seats": writing_loop(self._people, self.seats.run),
             "own state": self.exchange.run,
-            "reseal": writing_loop(self._people, self._stray_records.run),
             "redate": writing_loop(self._people, self.redating.run),
             "lookout": partial(self._discovery_timer.run, self._search_for_peers, self._expects_guests),
             "listen": self._listen_when_possible,

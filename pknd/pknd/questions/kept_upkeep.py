@@ -13,11 +13,10 @@ from pkn_protocol.questions.duties import ReportDuty
 from pkn_protocol.questions.state import kept_reports
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.referrals import KEPT, WITHDRAWN
+from pkn_protocol.records.referrals import WITHDRAWN
 from pknd.items.publishing.preconditions import not_ended_or_erased
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.remarks.answer_notes import (
-    answer_of_kept_note,
     can_delete_kept_note,
     display_name,
     is_taken_back,
@@ -26,7 +25,6 @@ from pknd.questions.statuses import report_draft
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.discussion.conversations import has_ended, is_retracted, kept_notes, read_side
-from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.items.states import state_of
 
 
@@ -78,11 +76,6 @@ class _KeptNotePlanner:
         # Two devices may have kept it at once.
         if self._item in copies[1:]:
             return KeptNotePlan(dependencies, must_delete=True)
-        # Release 0.8 wrote no status when it kept a note.
-        answer = answer_of_kept_note(self._db, self._note)
-        if answer and not self._reported_answers:
-            reports = self._report_on_question(KEPT, first_version_id(answer), self._item)
-            return KeptNotePlan(dependencies, reports)
         return KeptNotePlan(dependencies)
 
     def _report_on_question(self, status: str, *base: Cid) -> tuple[UnsignedRecord, ...]:

@@ -16,8 +16,7 @@ from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
 from pknd.storage.config.file import ReadOnlySettings
-from pknd.storage.store.records.admission.void_records import resume_removals
-from pknd.storage.store.settings import DEVICE, OWNER
+from pknd.storage.store.settings import DEVICE, OWN_KEY, OWNER
 from pknd.storage.store.social.people import claimed_names, devices_of
 from pknd.storage.wiring import StorageServices
 
@@ -25,7 +24,7 @@ from pknd.storage.wiring import StorageServices
 async def open_social(storage: StorageServices) -> SocialServices:
     """Start the social subsystem, and load the people whom the user trusts.
 
-    First write the records of a new identity, and resume an unfinished device removal or recovery.
+    First write the records of a new identity, and resume an unfinished recovery.
     """
     env = storage.env
     await _write_founding_records(storage)
@@ -33,7 +32,7 @@ async def open_social(storage: StorageServices) -> SocialServices:
     if await env.store.read(OWNER.get) != env.keys.author:
         await env.store.write(lambda db: OWNER.put(db, env.keys.author))
     await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
-    await env.store.write(lambda db: resume_removals(db, env.keys.device))
+    await env.store.write(lambda db: OWN_KEY.of(env.keys.device).put(db, b""))
     social = SocialServices(storage)
     await social.recovery.resume()
     await social.people.refresh()

@@ -270,7 +270,7 @@ async def test_an_export_leaves_in_the_trash_what_an_earlier_release_converted(a
 
     await bring_export("Thirty days.")
     await ann.daemon.items.service.retract("Leave", trash=True)
-    await ann.daemon.storage.env.store.write(CONVERTS_SINCE.remove)
+    await ann.env.store.write(lambda db: CONVERTS_SINCE.put(db, ann.env.now() + 1))
     for _ in range(2):
         [caution] = (await bring_export("<b>Thirty</b> days."))["cautions"]
         assert "restore it" in caution["note"]

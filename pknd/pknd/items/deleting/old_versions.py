@@ -6,18 +6,16 @@ import sqlite3
 from collections import defaultdict
 from functools import partial
 
-from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.pages import Dropped, DropPlan
 from pkn_protocol.control.references import split_version
-from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import name_hashes_of
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import MAX_FORMER_NAMES
-from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.targets import split_former_names
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
@@ -33,30 +31,29 @@ from pknd.items.remarks.note_warnings import warn_of_note_copies
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.peer_releases import warn_unheard_deletion
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import (
-    ITEM_KIND_LIST,
     StoredRecord,
     earlier_notices,
-    get_by_rowid,
     stored_versions,
 )
 
-_MAX_ALERTS = 20
-_BATCH_SIZE = 500
 _COPIES_REMAIN_WARNING = "saved copies and backups stay"
 
 
-def shared_comments_alert(item: Cid, title: str) -> Alert:
-    return AlertKind.HIDDEN_COMMENTS.fault(
-        f"{title!r} was shared with its hidden comments", item=cid_text(item)
-    )
+def leaks_hidden_comments(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> bool:
+    syntax = syntax_of(version.record)
+    if syntax not in SYNTAXES_WITH_COMMENTS or version.record.audience == PRIVATE:
+        return False
+    text = read_text(db, files, version.record, max_bytes=MAX_ANALYSED_BYTES)
+    return bool(comment_spans(text or "", syntax))
 
 
 class OldVersions:
-    """Service that deletes the user's old versions, and warns of versions with leaked hidden comments."""
+    """Service that deletes the user's old versions."""
 
     def __init__(self, env: Environment, publisher: Publisher, deleting: DeletionService) -> None:
         self._env = env
@@ -179,30 +176,6 @@ class OldVersions:
             )
         return versions_to_delete, warnings
 
-    async def alerts(self) -> list[Alert]:
-        """Warn about items that an older pkn release shared with their hidden `<!-- -->` comments left in."""
-        store = self._env.store
-        titles_by_item = dict[Cid, str]()
-        query = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
-        query += f"({ITEM_KIND_LIST})"
-        rows = await store.read(
-            lambda db: [row for (row,) in db.execute(query, (self._env.keys.author, PRIVATE))]
-        )
-        for start in range(0, len(rows), _BATCH_SIZE):
-            titles_by_item |= await store.read(
-                partial(self._find_leaked_comments, rows=rows[start : start + _BATCH_SIZE])
-            )
-        alerts = [
-            shared_comments_alert(item, title) for item, title in list(titles_by_item.items())[:_MAX_ALERTS]
-        ]
-        if more := len(titles_by_item) - len(alerts):
-            alerts.append(
-                AlertKind.HIDDEN_COMMENTS.note(
-                    f"{more} more texts were shared with hidden comments", advice=""
-                )
-            )
-        return alerts
-
     def _plan_drop(
         self, db: sqlite3.Connection, ref: str
     ) -> tuple[Erasure, StoredRecord, list[StoredRecord]]:
@@ -239,7 +212,8 @@ class OldVersions:
         }
         # Readers who do not see the author of the current version would be left without a text.
         if (
-            self._leaks_hidden_comments(db, head) or (old_versions and not head_keeps_former_names)
+            leaks_hidden_comments(db, self._env.store.files, head)
+            or (old_versions and not head_keeps_former_names)
             if is_own
             else old_versions
         ):
@@ -257,19 +231,3 @@ class OldVersions:
             head,
             foreign_versions,
         )
-
-    def _find_leaked_comments(self, db: sqlite3.Connection, rows: list[int]) -> dict[Cid, str]:
-        return {
-            version.record.item_id: version.record.body.title
-            for row in rows
-            if (version := get_by_rowid(db, row)) is not None
-            and isinstance(version.record.body, Item)
-            and self._leaks_hidden_comments(db, version)
-        }
-
-    def _leaks_hidden_comments(self, db: sqlite3.Connection, version: StoredRecord) -> bool:
-        syntax = syntax_of(version.record)
-        if syntax not in SYNTAXES_WITH_COMMENTS or version.record.audience == PRIVATE:
-            return False
-        text = read_text(db, self._env.store.files, version.record, max_bytes=MAX_ANALYSED_BYTES)
-        return bool(comment_spans(text or "", syntax))

@@ -81,7 +81,6 @@ class OwnState:
         name_if_unnamed(db, keys.device)
         topics = self._replace_invalidated_settings()
         settings = stored_settings(db)
-        settings |= self._apply_kept_settings(settings)
         values = self._read_values()
         now = self.env.now() if settings or is_source else _UNKNOWN_TIME
         unset_values = {key: UNSET for key, stored in settings.items() if _can_unset(stored.setting)}
@@ -98,25 +97,6 @@ class OwnState:
             )
         return topics
 
-    def _apply_kept_settings(self, settings: Mapping[str, StoredSetting]) -> dict[str, StoredSetting]:
-        """Apply the settings that an earlier release has kept without understanding them.
-
-        Return the saved searches' new states. One that had to be renamed must not be applied again.
-        """
-        kept = [
-            stored.setting
-            for stored in settings.values()
-            if stored.setting.topic in ("feed", "watch", "words")
-            and stored.last_local_value == UNSET != stored.setting.value
-        ]
-        applied = {}
-        for key in self._write_settings(kept) if kept else ():
-            stored = settings[key]
-            if stored.setting.topic == "watch":
-                applied[key] = stored._replace(last_local_value=stored.setting.value)
-                save_setting(self.db, applied[key])
-        return applied
-
     def apply_records(self, records: Sequence[Record]) -> set[str]:
         """Apply the verified records of another device, and return the topics that have changed."""
         db = self.db
@@ -126,7 +106,7 @@ class OwnState:
                 topics.add(record.kind)
         topics |= self.sign_changes()
         new_settings = self._find_newer_settings(records)
-        written_keys = self._write_settings(new_settings)
+        written_keys = self.write_settings(new_settings)
         values = self._read_values()
         for setting in new_settings:
             # A name that had to change because it was in use here counts as a local change, and is sent back.
@@ -217,7 +197,7 @@ class OwnState:
                 newer_settings[setting.key] = latest_settings[setting.key] = setting
         return list(newer_settings.values())
 
-    def _write_settings(self, settings: Sequence[OwnSetting]) -> set[str]:
+    def write_settings(self, settings: Sequence[OwnSetting]) -> set[str]:
         """Write settings into the tables, and return the keys of those that changed without an error."""
         values = self._read_values()
         written_keys = set()

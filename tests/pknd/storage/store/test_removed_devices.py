@@ -20,10 +20,10 @@ from pkn_protocol.records.device_removal import IDS_PER_PART, removal_records
 from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Comment, Grant, Profile, Rating, Record, Retraction, Vouch
 from pkn_protocol.records.rosters import named_circles, seal_roster
+from pknd.cleanups.step_01_device_removals import apply_stored_removals
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
-from pknd.storage.store.records.admission.void_records import resume_removals
 from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
@@ -173,5 +173,5 @@ def test_a_removal_that_an_earlier_program_kept_takes_effect_at_the_start(db: sq
         ingest(db, record, now=NOW)
     db.execute("DELETE FROM device_retraction")
     assert ingest(db, forged, now=NOW).status is IngestStatus.ADDED
-    resume_removals(db, DeviceId(BRUNO.device.public))
+    apply_stored_removals(db)
     assert get_record(db, forged.id) is None

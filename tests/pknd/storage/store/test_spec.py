@@ -9,6 +9,7 @@ from collections import defaultdict
 from contextlib import closing
 from pathlib import Path
 
+from pknd.cleanups.runner import list_steps
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES
 from pknd.storage.store.engine.backups import KEPT_BACKUPS
 from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, APPLICATION_ID
@@ -53,6 +54,7 @@ def test_a_new_home_has_what_the_migrations_make() -> None:
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as migrated:
         migrate(migrated)
         migrated.execute("DELETE FROM recomputation")
+        migrated.executemany("INSERT INTO cleanup VALUES (?)", zip(list_steps()))
         with closing(sqlite3.connect(":memory:", isolation_level=None)) as new:
             create_schema(new)
             assert describe(new) == describe(migrated)

@@ -85,7 +85,7 @@ def open_database(
             connection.close()
             raise
         finally:
-            system.delete(path.with_name(UPGRADE_FILE))
+            end_upgrade_report(path.parent)
     except (sqlite3.Error, OSError) as error:
         raise translate_error(error, path) from error
     return connection
@@ -218,12 +218,12 @@ def _configure_and_migrate(connection: sqlite3.Connection, path: Path, now: int)
     # An interrupted migration already has a backup. Another would displace the last consistent state.
     is_migration_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
     if not is_migration_begun and 0 < applied_migration_count < SCHEMA_VERSION:
-        _report_upgrade(path, "making a backup")
+        report_upgrade(path.parent, "making a backup")
         make_backup(connection, path.parent, now=now)
     # Set this first, so that an older pkn cannot write to a half-migrated schema.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
     if 0 < applied_migration_count < SCHEMA_VERSION:
-        _report_upgrade(path, "changing the tables")
+        report_upgrade(path.parent, "changing the tables")
     if not connection.execute("SELECT 1 FROM sqlite_master LIMIT 1").fetchall():
         create_schema(connection)
     migrate(connection, MIGRATIONS)
@@ -231,11 +231,16 @@ def _configure_and_migrate(connection: sqlite3.Connection, path: Path, now: int)
         # Programs that only check a database do not need the code of records and search.
         from pknd.storage.store.records.recomputation import recompute
 
-        recompute(connection, partial(_report_upgrade, path))
+        recompute(connection, partial(report_upgrade, path.parent))
     connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
 
 
-def _report_upgrade(path: Path, progress: str) -> None:
+def report_upgrade(home: Path, progress: str) -> None:
+    """Tell the commands that wait for this start how far the upgrade is."""
     log.event("store.upgrading", progress=progress)
     with contextlib.suppress(OSError):  # The log has it, and a full disk fails the next commit.
-        path.with_name(UPGRADE_FILE).write_text(progress, "ascii")
+        (home / UPGRADE_FILE).write_text(progress, "ascii")
+
+
+def end_upgrade_report(home: Path) -> None:
+    system.delete(home / UPGRADE_FILE)

@@ -37,7 +37,7 @@ SETUP_TABLES = (
     *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
     *("feed", "feed_entry", "feed_twin", "feed_transcript"),
     *("enclosure", "served_feed", "web_page", "former_member", "listed_record"),
-    *("mailbox", "supplied", "dropped_part"),
+    *("mailbox", "supplied", "dropped_part", "cleanup"),
     *("lead_list", "lead", "lead_cut", "lead_match"),
     *("ongoing_search", "ongoing_person", "ongoing_result", "ongoing_news"),
     *("circle_change", "circle_key", "live_draft", "live_entry", "private_draft", "draft_file", "early_file"),
@@ -89,6 +89,9 @@ def salvage(
         target.execute("BEGIN IMMEDIATE")
         for table in (*SETUP_TABLES, *MERGED_TABLES):
             _copy_table(source, target, table, result)
+        if "cleanup" in result.damaged_tables:
+            # The damaged database may be of a release that had none of these steps.
+            target.execute("DELETE FROM cleanup")
         _reapply_departures(target)
         _remove_retracted_records(target)
     block_copier = _BlockCopier(source, target, files)

@@ -12,9 +12,11 @@ from functools import lru_cache
 
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.reader_sets import (
     SET_PREFIX,
     ReaderSet,
+    is_reader_set,
     is_stray_key,
     open_readers,
     pack_readers,
@@ -93,6 +95,16 @@ def stray_tags(db: sqlite3.Connection, me: AuthorId) -> dict[bytes, str]:
     """Map the tag of each stray key (see `is_stray_key`) of the user's sets to the set's audience."""
     rows = db.execute(f"SELECT tag, secret, circle FROM epoch WHERE author = ? AND {IS_SET_EPOCH}", (me,))  # noqa: S608
     return {tag: audience for tag, secret, audience in rows if is_stray_key(audience, EpochKey(secret))}
+
+
+def refile_stray_record(db: sqlite3.Connection, rowid: int, record: Record, tag: bytes) -> None:
+    """File a record under the key of its further seal, if it lies under a stray key.
+
+    Peers get a content by the scope of the record inside, and no reader has a stray key.
+    """
+    if is_reader_set(record.audience or ""):
+        rows = [(tag, rowid, stray_tag) for stray_tag in stray_tags(db, record.author)]
+        db.executemany("UPDATE record SET scope = ? WHERE rowid = ? AND scope = ?", rows)
 
 
 @lru_cache(maxsize=4096)

@@ -9,7 +9,7 @@ import sqlite3
 
 from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, DeviceRetraction, Record, Retraction
+from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Record, Retraction
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admission.former_members import DELETING_KINDS
 from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, is_removal_complete
@@ -41,18 +41,6 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
         # This is the removed machine or its backup, which may have the only copies.
         return Removal()
     return delete_void_records(db, record.author, device)
-
-
-def resume_removals(db: sqlite3.Connection, own_device: DeviceId) -> None:
-    """Remember this device's key, and apply the device removals that an earlier release left unapplied."""
-    OWN_KEY.of(own_device).put(db, b"")
-    rows = db.execute(
-        "SELECT rowid, block FROM record WHERE kind = 'retraction' AND wire AND understood AND +item IS NULL"
-        " AND rowid NOT IN (SELECT record FROM device_retraction)"
-    )
-    for rowid, block in rows.fetchall():
-        if isinstance((record := decode_stored(block)).body, DeviceRetraction):
-            apply_device_retraction(db, rowid, record, record.body.device)
 
 
 def delete_void_records(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> Removal:

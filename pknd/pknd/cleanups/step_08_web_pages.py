@@ -1,4 +1,4 @@
-"""Migration of saved web pages from a local table, which releases up to 0.5 used, to records.
+"""Turn the saved web pages in the local table of releases up to 0.5 into records.
 
 Unlike the table, records reach all of the user's devices.
 """
@@ -14,19 +14,21 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.search.bookmarks import has_page
+from pknd.cleanups.upgrade import Upgrade
 from pknd.items.publishing.preconditions import same_heads
-from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.web_pages import with_web_page
 from pknd.items.publishing.write_checks import UnsignedRecord, web_page_drafts
-from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.settings import DEVICE
 
+WRITES_RECORDS = True
 
-async def convert_web_pages(env: Environment, publisher: Publisher) -> None:
-    for (item,) in await env.store.read(lambda db: db.execute("SELECT item FROM web_page").fetchall()):
-        await publisher.commit_plan(partial(_plan_conversion, item=item))
+
+async def run(upgrade: Upgrade) -> None:
+    store = upgrade.env.store
+    for (item,) in await store.read(lambda db: db.execute("SELECT item FROM web_page").fetchall()):
+        await upgrade.publisher.commit_plan(partial(_plan_conversion, item=item))
 
 
 def _plan_conversion(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:

@@ -1,6 +1,7 @@
-"""Migration of the sources that earlier releases stored: the rows that link imported files to items.
+"""Bring the sources up to date: the rows that link imported files to items.
 
-The migration runs before this release's first import.
+Their folders get one spelling, and each gets its content's digest. Pictures and videos that were shared with
+their location are marked as changed.
 """
 
 from __future__ import annotations
@@ -9,17 +10,18 @@ import os
 import sqlite3
 from dataclasses import replace
 from functools import partial
+from itertools import count
 from pathlib import Path
 
 from pkn_protocol.records.model import Item
 from pkn_system import system
+from pknd.cleanups.upgrade import BATCH_SIZE, Upgrade
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.removal import has_camera_metadata
 from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.sources.files import LOCATION_LEAK_DIGEST, digest_of_content, digest_of_stat
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
@@ -34,29 +36,24 @@ from pknd.storage.store.sources.source_files import (
     update_source_details,
 )
 
-_SOURCES_PER_BATCH = 200
 
-
-async def migrate_sources(env: Environment, *, keep_metadata: bool) -> None:
-    """Make the folders in the stored paths of imported files canonical, and fill in missing content digests.
-
-    Pictures and videos that were shared with their location metadata are marked as changed, unless
-    `keep_metadata` is set.
-    """
+async def run(upgrade: Upgrade) -> None:
+    env = upgrade.env
+    keep_metadata = upgrade.publisher.keep_metadata
     store = env.store
     if await store.read(CONVERTS_SINCE.get) is None:
         await store.write(partial(CONVERTS_SINCE.put, value=env.now()))
     if await store.read(SOURCES_MIGRATED.get) is not None:
         return
     await store.write(_canonicalise_paths)
-    while True:
+    for done_count in count(step=BATCH_SIZE):
+        await upgrade.report(f"reading imported files, {done_count:,} done")
         source_files = await store.read(
             partial(_compute_next_content_digests, files=store.files, keep_metadata=keep_metadata)
         )
         if not source_files:
             break
         await store.write(partial(update_source_details, files=source_files))
-    await store.write(partial(SOURCES_MIGRATED.put, value=b""))
 
 
 def _canonicalise_paths(db: sqlite3.Connection) -> None:
@@ -79,7 +76,7 @@ def _compute_next_content_digests(
     """
     return [
         _describe_source(db, files, source, keep_metadata=keep_metadata)
-        for source in sources_without_content_hash(db, limit=_SOURCES_PER_BATCH)
+        for source in sources_without_content_hash(db, limit=BATCH_SIZE)
     ]
 
 

@@ -1,1 +1,0 @@
-"""One-time repairs of what earlier releases wrote."""

@@ -1,0 +1,78 @@
+"""The one-time steps of an upgrade. test_misread_code.py and others have those that find leaks."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from pknd.cleanups import step_04_sources
+from pknd.cleanups.runner import list_steps
+from tests.support.harness import Node, running, wait_for
+from tests.support.homes import anna_and_bruno
+from tests.support.inside_node import InsideNode, settle
+from tests.support.named_readers import TO_BOTH, reads
+from tests.support.released import ReleasedNode
+
+pytestmark = pytest.mark.slow
+
+
+def steps_done(node):
+    return [step for (step,) in node.asked_of_disk("SELECT step FROM cleanup")]
+
+
+def steps_loaded_by_a_start(node):
+    node.environment["PYTHONVERBOSE"] = "1"
+    node.log_path.unlink(missing_ok=True)
+    with running(node):
+        wait_for("the steps", lambda: steps_done(node) == list(list_steps()))
+    return set(re.findall(r"import 'pknd\.cleanups\.(step_\w+)'", node.log_path.read_text("utf-8")))
+
+
+@pytest.mark.usefixtures("no_forks")
+def test_an_old_home_loads_each_step_once_and_a_new_home_none(tmp_path):
+    old_home, _ = anna_and_bruno(tmp_path, 20)
+    assert steps_loaded_by_a_start(old_home) == set(list_steps().values())
+    assert not steps_loaded_by_a_start(old_home)
+    assert not steps_loaded_by_a_start(Node("Carla", tmp_path))
+
+
+def test_a_step_that_fails_is_an_alert_and_runs_again(tmp_path, monkeypatch):
+    def refuse(_db):
+        raise PermissionError(13, "Permission denied")
+
+    anna_and_bruno(tmp_path, 20)
+    anna = InsideNode("Anna", tmp_path)
+    monkeypatch.setattr(step_04_sources, "_canonicalise_paths", refuse)
+    with running(anna):
+        assert anna.pkn("list")["items"]
+        settle(seconds=20)
+        assert "keeps failing (clean-ups)" in str(anna.pkn("status")["alerts"])
+        monkeypatch.undo()
+        settle(seconds=60)
+        assert steps_done(anna) == list(list_steps())
+        assert "clean-ups" not in str(anna.pkn("status")["alerts"])
+
+
+def test_an_edit_that_0_10_made_for_named_readers_reaches_them_after_the_upgrade(tmp_path):
+    anna, ben, carla = (ReleasedNode(name, tmp_path, "0.14.0") for name in ("Anna", "Ben", "Carla"))
+    laptop = ReleasedNode("Laptop", tmp_path, "0.10.0")
+    with running(ben):
+        with running(anna, carla):
+            for friend in (ben, carla):
+                anna.trust(friend)
+                friend.trust(anna)
+                friend.connect(anna)
+            note = anna.publish("# Picnic\n\nWe meet on Friday.\n", *TO_BOTH)
+            invitation = anna.pkn("device", "invite")["invitation"]
+            try:
+                laptop.pkn("up", "--listen", "127.0.0.1:0", "--no-mdns", "--join", invitation)
+                wait_for("the note", lambda: reads(laptop, "friday") and reads(ben, "friday"))
+            finally:
+                laptop.run("down")
+        with running(laptop):
+            laptop.pkn("edit", note, "--append", "Bring plates.")
+        assert not reads(ben, "plates")
+        with running(upgraded := Node("Laptop", tmp_path)):
+            upgraded.connect(ben)
+            wait_for("the edit", lambda: "plates" in ben.run("show", note).stdout)
