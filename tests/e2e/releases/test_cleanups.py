@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from pknd.cleanups import step_04_sources
+from pknd.cleanups import step_06_hidden_comments
 from pknd.cleanups.runner import list_steps
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import anna_and_bruno
@@ -38,12 +38,12 @@ def test_an_old_home_loads_each_step_once_and_a_new_home_none(tmp_path):
 
 
 def test_a_step_that_fails_is_an_alert_and_runs_again(tmp_path, monkeypatch):
-    def refuse(_db):
+    def refuse(*_):
         raise PermissionError(13, "Permission denied")
 
     anna_and_bruno(tmp_path, 20)
     anna = InsideNode("Anna", tmp_path)
-    monkeypatch.setattr(step_04_sources, "_canonicalise_paths", refuse)
+    monkeypatch.setattr(step_06_hidden_comments, "leaks_hidden_comments", refuse)
     with running(anna):
         assert anna.pkn("list")["items"]
         settle(seconds=20)
@@ -51,7 +51,7 @@ def test_a_step_that_fails_is_an_alert_and_runs_again(tmp_path, monkeypatch):
         monkeypatch.undo()
         settle(seconds=60)
         assert steps_done(anna) == list(list_steps())
-        assert "clean-ups" not in str(anna.pkn("status")["alerts"])
+        assert [alert["code"] for alert in anna.pkn("status")["alerts"]] == ["hidden-comments"]
 
 
 def test_an_edit_that_0_10_made_for_named_readers_reaches_them_after_the_upgrade(tmp_path):
