@@ -14,31 +14,20 @@ from dataclasses import field, replace
 from cachetools import FIFOCache
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.news import RESTORED, TRASHED, WatchMatch
-from pkn_protocol.control.sign_offs import READ
+from pkn_protocol.control.news import NewsReason, WatchMatch
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import ITEM_KINDS, Comment, Item
+from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.reader_sets import is_addressed_to
-from pkn_protocol.records.referrals import PASSED_ON, is_kept_note
-from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import dataclass, value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.inbox.addressed import (
     accepted_versions,
-    ends_solved_mark,
-    is_accepted_change,
-    is_answer_to_user,
-    is_new_mention,
-    is_only_for_relaying,
-    other_remark_versions,
 )
+from pknd.inbox.arrival_facts import ArrivalFacts
 from pknd.inbox.events import NewsEvent, detect_event, detect_late_version
-from pknd.inbox.far_comments import is_by_author_of_copy, is_readers_word
 from pknd.inbox.kept_notes import detect_note_event
 from pknd.inbox.saved_searches import NewItems
 from pknd.inbox.watched_changes import WatchedChanges, WatchEffect
@@ -56,15 +45,11 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.news.arrivals import QueuedArrival, arrivals_after, delete_arrivals
 from pknd.storage.store.news.awaited_texts import AwaitedText, record_matches
-from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
+from pknd.storage.store.news.rules import reason_for, reason_for_event
+from pknd.storage.store.news.unread import FoundNews, put_news
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
-from pknd.storage.store.records.admission.relayed import relayers_of
 from pknd.storage.store.records.discussion.remarks import IS_REMARK as IS_REMARK
-from pknd.storage.store.records.fields import STATUS_MARK
-from pknd.storage.store.records.items.distinct_versions import distinct_records_sql
-from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, get_by_rowid, get_record
-from pknd.storage.store.sources.feeds import is_feed_news
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, get_by_rowid
 
 MAX_WATCHERS = 64
 """The most clients that may stream a search's new matches at one time.
@@ -79,13 +64,6 @@ _MAX_REMEMBERED_MATCHES = 10_000
 An item is matched a second time when its full text arrives.
 """
 _BATCH_SIZE = 500
-_OTHER_ACTION_KINDS_SQL = "('drop', 'hidden', 'relayed')"
-_IS_SIGNATURE_SQL = f"mark IS '{READ}'"
-"""SQL condition for an "I have read this" comment (a signature).
-
-Unlike other comments, a signature does not make later edits of the item news for its writer. The reason is
-that a whole team may sign. The person who asked for signatures decides whether an edit concerns the signers.
-"""
 _DEQUEUE_BATCH_SIZE = 1_000
 """The number of checked records without news that are removed from the queue in one write.
 
@@ -259,15 +237,16 @@ class NewsCollector:
                 continue
             try:
                 event, effect = detect_event(db, arrival, view.me), watched_changes.find_effect(db, arrival)
+                facts = ArrivalFacts(db, arrival, view, self._may_know, is_watched=effect.is_watched)
                 if effect.move_event is not None and arrival.author != view.me:
                     event = event or NewsEvent(effect.move_event, arrival.author)
                 if event is not None and event.actor not in blocked_people:
-                    news.append(_news_for_event(db, arrival, event, effect, view.me))
+                    news.append(_news_for_event(arrival, facts, event, effect))
                 if is_deletion_or_placement or arrival.is_join:
                     continue
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
-                reason = self._find_news_reason(db, arrival, view, is_watched=effect.is_watched)
-                answer = get_by_rowid(db, arrival.rowid) if reason is Reason.ANSWER else None
+                reason = reason_for(facts)
+                answer = get_by_rowid(db, arrival.rowid) if reason is NewsReason.ANSWER else None
                 covered_rowids = () if answer is None else tuple(accepted_versions(db, answer, view.me))
             except (sqlite3.Error, OSError):
                 raise
@@ -277,7 +256,7 @@ class NewsCollector:
                 continue
             if event is None and (reason is not None or watch_numbers):
                 news_entry = FoundNews(arrival.seq, arrival.rowid, reason, watch_numbers, covered_rowids)
-                if effect.is_watched and reason in (Reason.VERSION, Reason.COMMENT):
+                if effect.is_watched and reason in (NewsReason.VERSION, NewsReason.COMMENT):
                     news_entry = replace(news_entry, is_watched=True, since=effect.previous_version)
                 news.append(news_entry)
         last_seq = arrivals[-1].seq if arrivals else self._checked_seq
@@ -322,76 +301,6 @@ class NewsCollector:
             log.failure("news.unreadable", error, record=version.rowid)
             return MISSING_TEXT
 
-    def _find_news_reason(
-        self,
-        db: sqlite3.Connection,
-        arrival: QueuedArrival,
-        view: PeopleView,
-        *,
-        is_watched: bool,
-    ) -> Reason | None:
-        """Return the reason why a new record is news for the user, or None if it is not."""
-        is_direct_contact = view.distance(arrival.author, arrival.audience) == 1
-        is_near = is_direct_contact or arrival.author in (
-            view.search_distances if arrival.kind in ("question", "comment") else view.distances
-        )
-        remark_kind = arrival.kind if arrival.kind in REMARKS else ""
-        if remark_kind and not is_near:
-            # Readers of a sealed item may be strangers to each other, but not to its author.
-            is_near = not relayers_of(db, arrival.rowid).isdisjoint(view.distances)
-        if remark_kind == "comment" and not is_near:
-            is_near = _is_far_comment_welcome(db, arrival, view, is_watched=is_watched)
-        stored = get_by_rowid(db, arrival.rowid) if remark_kind or arrival.has_mentions else None
-        is_rating_or_share = remark_kind in ("rating", "share")
-        is_known = is_near or arrival.author in view.circle_only_people
-        facts = Arrival(
-            own=arrival.author == view.me,
-            trusted=is_direct_contact,
-            near=is_near,
-            remark=remark_kind,
-            told_before=bool(remark_kind)
-            and is_near
-            and stored is not None
-            and _was_already_reported(db, stored, view.me),
-            mention=is_known and stored is not None and is_new_mention(db, stored, view.me),
-            answer=is_near and stored is not None and is_answer_to_user(db, stored, view.me),
-            addressed=is_known and _is_sent_to_user(db, arrival, view.me),
-            cutting=is_near and arrival.is_cutting and _derives_from_own_work(db, arrival, view.me),
-            question=arrival.kind == "question",
-            later=arrival.is_later_version,
-            feed=arrival.author == view.me
-            and is_feed_news(db, arrival.item, is_later_version=arrival.is_later_version),
-            took_part=(is_watched and not is_rating_or_share)
-            or (
-                arrival.is_later_version
-                and _has_user_participated(db, arrival.item, view.me, only_versions=is_rating_or_share)
-            ),
-        )
-
-        def may_know() -> bool:
-            question = get_by_rowid(db, arrival.rowid)
-            return question is not None and self._may_know(db, question)
-
-        if (
-            remark_kind
-            and stored
-            and not (facts.mention or is_watched)
-            and is_only_for_relaying(db, stored, view.me)
-        ):
-            return None
-        reason = reason_for(facts, may_know)
-        if (
-            is_watched
-            and not (remark_kind or facts.own)
-            and reason in (None, Reason.PUBLISHED, Reason.ADDRESSED)
-        ):
-            return Reason.VERSION
-        # The news of the reply that accepts a change covers its version too. The two arrive in any order.
-        if reason is Reason.VERSION and (is_near or is_by_author_of_copy(db, arrival, view)):
-            version = get_by_rowid(db, arrival.rowid)
-            return None if version and is_accepted_change(db, version, view.me) else reason
-        return reason
-
 
 def _news_of_unshown_record(
     db: sqlite3.Connection, arrival: QueuedArrival, view: PeopleView
@@ -400,88 +309,23 @@ def _news_of_unshown_record(
     event = detect_late_version(db, arrival, view.me) or detect_note_event(db, arrival, view)
     if event is None:
         return []
-    return [FoundNews(arrival.seq, arrival.rowid, Reason.VERSION, event=event.name, actor=event.actor)]
-
-
-def _is_far_comment_welcome(
-    db: sqlite3.Connection, arrival: QueuedArrival, view: PeopleView, *, is_watched: bool
-) -> bool:
-    """Tell whether a comment from beyond the horizon counts for the news as a near person's does."""
-    if is_by_author_of_copy(db, arrival, view):
-        return is_watched or _has_user_participated(db, arrival.item, view.me)
-    return is_readers_word(db, arrival, view)
+    return [FoundNews(arrival.seq, arrival.rowid, NewsReason.VERSION, event=event.name, actor=event.actor)]
 
 
 def _news_for_event(
-    db: sqlite3.Connection, arrival: QueuedArrival, event: NewsEvent, effect: WatchEffect, me: AuthorId
+    arrival: QueuedArrival, facts: ArrivalFacts, event: NewsEvent, effect: WatchEffect
 ) -> FoundNews:
     is_watched = effect.is_watched or effect.move_event is not None
-    is_personal = (
-        is_watched or event.name not in (TRASHED, RESTORED) or _has_user_participated(db, arrival.item, me)
-    )
-    reason = Reason.VERSION if is_personal else Reason.PUBLISHED
+    reason = reason_for_event(event.name, facts, is_watched=is_watched)
     return FoundNews(
         arrival.seq, arrival.rowid, reason, event=event.name, actor=event.actor, is_watched=is_watched
     )
-
-
-def _is_sent_to_user(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> bool:
-    """Tell whether a record's audience names the user. An attachment leaves the news to its note."""
-    return is_addressed_to(arrival.audience, me) and not state_of(db, arrival.item).is_attached
 
 
 def _is_enclosed(db: sqlite3.Connection, arrival: QueuedArrival) -> bool:
     """Tell whether a record is a note sent along with an answer, or a picture in a note for one person."""
     stored = get_by_rowid(db, arrival.rowid) if arrival.audience and only_member(arrival.audience) else None
     return stored is not None and is_enclosed(stored.record)
-
-
-def _was_already_reported(db: sqlite3.Connection, remark: StoredRecord, me: AuthorId) -> bool:
-    """Tell whether an edited remark needs no news entry, because the user has seen an earlier version.
-
-    Two kinds of edit are reported anyway. One is an edit of a comment that somebody forwarded. The other is
-    an edit that cancels the mark "solved" on the user's question.
-    """
-    is_relayed = isinstance(body := remark.record.body, Comment) and body.mark == PASSED_ON
-    return (
-        not is_relayed
-        and was_seen(db, other_remark_versions(db, remark))
-        and not ends_solved_mark(db, remark, me)
-    )
-
-
-def _derives_from_own_work(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> bool:
-    """Tell whether a new item is a cutting (a fork or excerpt) of an item that the user took part in."""
-    stored = get_by_rowid(db, arrival.rowid)
-    item = None if stored is None else stored.record.body
-    if (
-        stored is None
-        or not isinstance(item, Item)
-        or item.derived_from is None
-        or is_kept_note(stored.record)
-    ):
-        return False
-    # The item is named by its first version, or by the one that was read.
-    origin = get_record(db, item.derived_from)
-    return _has_user_participated(db, item.derived_from if origin is None else origin.record.item_id, me)
-
-
-def _has_user_participated(
-    db: sqlite3.Connection, item: Cid, me: AuthorId, *, only_versions: bool = False
-) -> bool:
-    """Tell whether the user has edited, commented on or otherwise acted on an item.
-
-    With `only_versions`, only writing a version counts.
-    """
-    query = f"SELECT 1 FROM {distinct_records_sql('?1')} AND author = ?2"  # noqa: S608
-    if not only_versions:
-        query += (
-            f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND author = ?2 AND {IS_REMARK}"  # noqa: S608
-            f" AND NOT {_IS_SIGNATURE_SQL} AND mark IS NOT '{STATUS_MARK}'"
-            " UNION ALL SELECT 1 FROM record WHERE item = ?1 AND +author = ?2 AND kind IN "
-            f"{_OTHER_ACTION_KINDS_SQL}"
-        )
-    return db.execute(query, (item, me)).fetchone() is not None
 
 
 def _build_match(

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from pkn_protocol.search.rank import DAY_MS
+from pknd.inbox.arrival_facts import tie_to
 from pknd.inbox.collector import NewsCollector
 from pknd.search.meaning.service import MeaningSearch
 from pknd.social.trust.view import CurrentView
@@ -73,7 +74,5 @@ class QuestionRechecker:
         )
 
     def _is_news(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
-        view = self._people.view
-        record = question.record
-        is_near = record.author in view.search_distances or view.distance(record.author, record.audience) == 1
-        return is_near and record.author != view.me and self._may_know(db, question)
+        tie = tie_to(self._people.view, question.record.author, question.record.audience)
+        return not tie.is_own and tie.is_near("question") and self._may_know(db, question)

@@ -36,7 +36,7 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
-from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Reason, count_lines, lines_of
+from pkn_protocol.search.news import BUNDLE_ABOVE, count_lines, lines_of
 from pkn_protocol.search.typed_query import as_text
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -64,6 +64,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.news.ongoing_searches import is_unread_result, mark_result_seen, mark_searches_seen
+from pknd.storage.store.news.rules import PERSONAL
 from pknd.storage.store.news.unread import (
     NewsEntry,
     has_news,
@@ -548,8 +549,8 @@ def _build_line(
     heads = [version for version in versions if version.head and version.shown]
     event = entry.piece.event
     time = stored.record.time
-    reason = NewsReason(entry.piece.reason.value)
-    is_mention = entry.piece.reason is Reason.MENTION
+    reason = entry.piece.reason
+    is_mention = entry.piece.reason is NewsReason.MENTION
     if entry.since == 0 and reason is NewsReason.VERSION:
         # A watched item that is new has no earlier version.
         reason = NewsReason.PUBLISHED
@@ -590,16 +591,16 @@ def _build_line(
         count,
         entry.piece.changed,
         entry.piece.watches
-        if count == 1 or entry.piece.reason is not Reason.MATCH
+        if count == 1 or entry.piece.reason is not NewsReason.MATCH
         else entry.piece.watches[:1],
         remark.comment if reason in _REASONS_WITH_COMMENT else None,
         remark.shared,
         remark.kind,
         remark.rating,
         _count_conflicting_versions(db, files, state),
-        summary.feed if entry.piece.reason is Reason.FEED else None,
+        summary.feed if entry.piece.reason is NewsReason.FEED else None,
         mention=is_mention,
-        addressed=entry.piece.reason is Reason.ADDRESSED,
+        addressed=entry.piece.reason is NewsReason.ADDRESSED,
         personal=entry.piece.reason in PERSONAL,
         seen=entry.seen_at,
         watched=entry.is_watched,

@@ -11,17 +11,17 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
 
+from pkn_protocol.control.news import NewsReason
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.news import (
     BUNDLE_ABOVE,
-    PERSONAL,
     BundleKey,
     NewsDigest,
-    Reason,
     group_pieces,
     lines_of,
 )
 from pknd.storage.store.news.changed_items import changed_since, last_change_seq
+from pknd.storage.store.news.rules import PERSONAL
 from pknd.storage.store.news.unread import NewsEntry, next_change_by_time, unseen_news
 
 _MAX_CHANGED_ITEMS = 200
@@ -78,7 +78,7 @@ class UnreadNews:
         return sorted(
             seq
             for seq, entry in self.by_seq.items()
-            if entry.piece.feed and entry.piece.reason in (Reason.FEED, Reason.MATCH)
+            if entry.piece.feed and entry.piece.reason in (NewsReason.FEED, NewsReason.MATCH)
         )
 
     def _arrange_lines(
@@ -103,7 +103,7 @@ class UnreadNews:
             entry.piece
             for seq, entry in self.by_seq.items()
             if seq > after
-            and not (bundled and seq <= counted and entry.piece.reason is Reason.FEED)
+            and not (bundled and seq <= counted and entry.piece.reason is NewsReason.FEED)
             and audience in (None, entry.audience)
             and (not personal or entry.piece.reason in PERSONAL)
         ]

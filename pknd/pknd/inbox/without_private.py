@@ -7,10 +7,11 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 
 from pkn_protocol.control.kinds import PrivateItems
-from pkn_protocol.records.model import Record
+from pkn_protocol.control.news import NewsReason
 from pkn_protocol.records.reader_sets import is_for_named_people
-from pkn_protocol.search.news import Reason
+from pknd.inbox.arrival_facts import tie_to
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.news.rules import reason_for_unknown_subject
 from pknd.storage.store.news.unread import NewsEntry
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.records.private_items import visible_rows
@@ -35,20 +36,15 @@ def without_private(
         if entry.rowid not in visible:
             continue
         # A question's place in the news would tell that a private note matches it.
-        question = get_by_rowid(db, entry.rowid) if entry.piece.reason is Reason.QUESTION else None
+        question = get_by_rowid(db, entry.rowid) if entry.piece.reason is NewsReason.QUESTION else None
         if (
             question is None
             or is_for_named_people(question.record.audience)
             or may_know(db, question, PrivateItems.NONE)
         ):
             kept_entries.append(entry)
-        elif reason := _ordinary_reason(entry, question.record, view):
+            continue
+        tie = tie_to(view, question.record.author, question.record.audience)
+        if reason := reason_for_unknown_subject(tie, has_matches=bool(entry.piece.watches)):
             kept_entries.append(replace(entry, piece=replace(entry.piece, reason=reason)))
     return kept_entries
-
-
-def _ordinary_reason(entry: NewsEntry, question: Record, view: PeopleView) -> Reason | None:
-    """Return the reason why a question is news for a user who does not know its subject, if it is."""
-    if entry.piece.watches:
-        return Reason.MATCH
-    return Reason.PUBLISHED if view.distance(question.author, question.audience) == 1 else None

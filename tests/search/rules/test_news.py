@@ -1,47 +1,17 @@
-"""What is news to whom, in how many lines, and that nothing is passed over as seen that was not shown."""
+"""In how many lines news are shown, and that nothing is passed over as seen that was not shown."""
 
 from __future__ import annotations
-
-import itertools
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pkn_protocol.control.news import NewsReason
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.experts import ASKED, RankedExpert, may_know
-from pkn_protocol.search.news import BUNDLE_ABOVE, Arrival, NewsPiece, Reason, lines_of, reason_for
+from pkn_protocol.search.news import BUNDLE_ABOVE, NewsPiece, lines_of
 
 BEN, CARA, ME = (AuthorId(bytes([number]) * 32) for number in (1, 2, 3))
-
-
-@pytest.mark.parametrize(
-    ("arrival", "knows", "reason"),
-    [
-        (Arrival(own=True, trusted=True, took_part=True, later=True), True, None),
-        (Arrival(own=False, trusted=False), True, None),
-        (Arrival(own=False, trusted=True), True, Reason.PUBLISHED),
-        (Arrival(own=False, trusted=True, later=True), False, Reason.PUBLISHED),
-        (Arrival(own=False, trusted=False, later=True, took_part=True), False, Reason.VERSION),
-        (Arrival(own=False, trusted=True, later=True, took_part=True, question=True), True, Reason.VERSION),
-        (Arrival(own=False, trusted=True, took_part=True), False, Reason.PUBLISHED),
-        (Arrival(own=False, trusted=True, question=True), True, Reason.QUESTION),
-        (Arrival(own=False, trusted=True, question=True), False, Reason.PUBLISHED),
-        (Arrival(own=False, trusted=False, question=True), True, None),
-        (Arrival(own=False, trusted=True, question=True, later=True), True, Reason.PUBLISHED),
-    ],
-)
-def test_why_something_is_news(arrival: Arrival, knows: bool, reason: Reason | None) -> None:
-    assert reason_for(arrival, lambda: knows) is reason
-
-
-def test_what_the_reader_knows_is_looked_up_for_questions_of_trusted_people_alone() -> None:
-    def asked() -> bool:
-        raise AssertionError("asked in vain")
-
-    for own, trusted, later in itertools.product((True, False), repeat=3):
-        reason_for(Arrival(own=own, trusted=trusted, later=later), asked)
-    reason_for(Arrival(own=False, trusted=False, question=True), asked)
 
 
 def expert(author: AuthorId, score: float) -> RankedExpert:
@@ -66,7 +36,7 @@ def test_who_may_know(ranked: list[RankedExpert], knows: bool) -> None:
 
 
 def pieces(
-    number: int, author: AuthorId = BEN, reason: Reason = Reason.PUBLISHED, start: int = 1
+    number: int, author: AuthorId = BEN, reason: NewsReason = NewsReason.PUBLISHED, start: int = 1
 ) -> list[NewsPiece]:
     return [NewsPiece(start + n, author, 1000 * (start + n), reason) for n in range(number)]
 
@@ -84,8 +54,10 @@ def test_a_thousand_items_of_one_person_are_one_line_and_others_stay_apart() -> 
     assert (told.left, told.upto) == (0, 2001)
 
 
-@pytest.mark.parametrize("reason", [Reason.PUBLISHED, Reason.QUESTION, Reason.MATCH, Reason.ADDRESSED])
-def test_no_question_shares_a_line_even_if_lines_are_short(reason: Reason) -> None:
+@pytest.mark.parametrize(
+    "reason", [NewsReason.PUBLISHED, NewsReason.QUESTION, NewsReason.MATCH, NewsReason.ADDRESSED]
+)
+def test_no_question_shares_a_line_even_if_lines_are_short(reason: NewsReason) -> None:
     questions = [NewsPiece(100 + n, BEN, n, reason, is_question=True) for n in range(30)]
     digest = lines_of([*pieces(30, reason=reason), *questions], limit=20)
     assert sorted(line.count for line in digest.lines) == [1] * 19 + [30]
@@ -98,31 +70,30 @@ def test_without_bundling_each_item_has_its_line() -> None:
 
 def test_the_most_personal_comes_first() -> None:
     given_ = [
-        NewsPiece(1, BEN, 40, Reason.PUBLISHED),
-        NewsPiece(2, BEN, 30, Reason.MATCH, ("drag",)),
-        NewsPiece(3, BEN, 20, Reason.QUESTION),
-        NewsPiece(5, BEN, 60, Reason.CUTTING),
-        NewsPiece(6, BEN, 50, Reason.COMMENT),
-        NewsPiece(4, BEN, 10, Reason.VERSION),
-        NewsPiece(7, BEN, 70, Reason.FEED, feed=1),
-        NewsPiece(8, BEN, 2, Reason.ANSWER),
-        NewsPiece(9, BEN, 1, Reason.MENTION),
-        NewsPiece(10, BEN, 5, Reason.ADDRESSED),
+        NewsPiece(1, BEN, 40, NewsReason.PUBLISHED),
+        NewsPiece(2, BEN, 30, NewsReason.MATCH, ("drag",)),
+        NewsPiece(3, BEN, 20, NewsReason.QUESTION),
+        NewsPiece(5, BEN, 60, NewsReason.CUTTING),
+        NewsPiece(6, BEN, 50, NewsReason.COMMENT),
+        NewsPiece(4, BEN, 10, NewsReason.VERSION),
+        NewsPiece(7, BEN, 70, NewsReason.FEED, feed=1),
+        NewsPiece(8, BEN, 2, NewsReason.ANSWER),
+        NewsPiece(9, BEN, 1, NewsReason.MENTION),
+        NewsPiece(10, BEN, 5, NewsReason.ADDRESSED),
     ]
-    assert [line.newest.reason for line in lines_of(given_, limit=10).lines] == list(Reason)
+    assert [line.newest.reason for line in lines_of(given_, limit=10).lines] == list(NewsReason)
 
 
 def test_matches_are_bundled_by_the_first_question_that_they_match_whoever_wrote_them() -> None:
-    found = [NewsPiece(n, AuthorId(bytes([n]) * 32), n, Reason.MATCH, ("drag",)) for n in range(1, 9)]
-    found.append(NewsPiece(9, BEN, 9, Reason.MATCH, ("drag", "lift")))
-    found.append(NewsPiece(10, BEN, 10, Reason.MATCH, ("lift",)))
+    found = [NewsPiece(n, AuthorId(bytes([n]) * 32), n, NewsReason.MATCH, ("drag",)) for n in range(1, 9)]
+    found.append(NewsPiece(9, BEN, 9, NewsReason.MATCH, ("drag", "lift")))
+    found.append(NewsPiece(10, BEN, 10, NewsReason.MATCH, ("lift",)))
     assert [line.count for line in lines_of(found, limit=9).lines] == [1, 9]
 
 
 def test_a_feed_has_one_line_and_no_person_shares_it() -> None:
-    found = [NewsPiece(n, ME, n, Reason.FEED, feed=1 + n % 2) for n in range(1, 6)]
+    found = [NewsPiece(n, ME, n, NewsReason.FEED, feed=1 + n % 2) for n in range(1, 6)]
     assert [(line.count, line.newest.seq) for line in lines_of(found, limit=4).lines] == [(3, 5), (2, 4)]
-    assert reason_for(Arrival(own=True, trusted=False, feed=True), lambda: True) is Reason.FEED
 
 
 def test_bundles_are_made_sooner_where_there_is_little_room() -> None:
@@ -136,13 +107,13 @@ _PIECES = st.lists(
         lambda author, time, reason, watch: (AuthorId(bytes([author]) * 32), time, reason, watch),
         st.integers(0, 4),
         st.integers(0, 50),
-        st.sampled_from(Reason),
+        st.sampled_from(NewsReason),
         st.sampled_from(["a", "b"]),
     ),
     max_size=60,
 ).map(
     lambda drawn: [
-        NewsPiece(seq, author, time, reason, (watch,) if reason is Reason.MATCH else ())
+        NewsPiece(seq, author, time, reason, (watch,) if reason is NewsReason.MATCH else ())
         for seq, (author, time, reason, watch) in enumerate(drawn, 1)
     ]
 )

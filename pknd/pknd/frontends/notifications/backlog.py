@@ -11,10 +11,10 @@ from datetime import date, datetime
 from hashlib import blake2b
 
 from pkn_protocol.control.looking import SearchNews
+from pkn_protocol.control.news import NewsReason
 from pkn_protocol.control.sign_offs import ReadRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.search.news import Reason
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.frontends.notifications.wording import (
@@ -181,7 +181,7 @@ def _news_dedup_key(db: sqlite3.Connection, entry: NewsEntry) -> bytes:
     An edited comment keeps its key. All edits of a page by one person on one day share a key.
     """
     news_piece = entry.piece
-    is_mention = news_piece.reason is Reason.MENTION
+    is_mention = news_piece.reason is NewsReason.MENTION
     if news_piece.remark and (stored_record := get_by_rowid(db, entry.rowid)):
         return _hash_key(first_version_id(stored_record.record), is_mention)
     return (

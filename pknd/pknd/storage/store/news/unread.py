@@ -22,11 +22,11 @@ from pkn_protocol.control.news import (
     RESTORED,
     REVIVED,
     TRASHED,
+    NewsReason,
 )
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.reader_sets import SET_PREFIX
-from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
+from pkn_protocol.search.news import NewsPiece
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import (
     IS_MERGED_BY_JOIN,
@@ -34,17 +34,19 @@ from pknd.storage.store.news.arrivals import (
     last_arrival_seq,
     take_arrival_seq,
 )
-from pknd.storage.store.records.admission.relayed import IS_RELAYED_BY_NEAR
+from pknd.storage.store.news.rules import (
+    FEED_NUMBER_SQL,
+    IS_PERSONAL_SQL,
+    IS_REMARK_SQL,
+    VALID_REASON_SQL,
+    shown_reason,
+)
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses
 from pknd.storage.store.records.visibility import (
-    by_colleague_sql,
-    copy_row_sql,
-    in_circle_sql,
     no_attachment_sql,
     no_hidden_lead_sql,
     not_blocked_sql,
-    tells_user_sql,
 )
 from pknd.storage.store.rows import insert_from_values, select_in, slice_into_batches
 from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_SEEN_AT
@@ -63,35 +65,11 @@ _MAX_VERSIONS_WITH_NEWS = 20
 
 Such an entry can be shown again, after an automatic merge (a join) or the removal of a later version.
 """
-_WATCHED_PAGE_NEWS_REASON = "watched"
-"""The reason that is stored for news about a page or folder that the user watches.
-
-Clients are told the reason `version` or `comment` instead.
-"""
-_IS_PERSONAL = "coalesce(reason, '') IN ({})".format(
-    ", ".join(f"'{reason}'" for reason in sorted({*PERSONAL, _WATCHED_PAGE_NEWS_REASON}))
-)
-_IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
 _IS_QUESTION = "(record.kind = 'question' AND event IS NULL)"
 _SPEAKER = "iif(event IS NULL, record.speaker, NULL)"
 """SQL for the person whose words a news entry brings, if its author only passed them on or kept them."""
 _MATCHES_AUDIENCE_SQL = "coalesce(? = coalesce(record.audience, 'public'), 1)"
 """SQL condition for records of one audience, or of any audience if the parameter is NULL."""
-_FEED_NUMBER_OF_ITEM_SQL = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
-# Published items are news while their author is trusted. Personal news stay while their author or
-# relayer is within the horizon. All members of a circle count. Matches are news from any author.
-# So do a comment that tells the user, and one by the author of a copy.
-# Outside a circle, a colleague counts for personal news and for items addressed to the user.
-_VALID_REASON = (
-    "CASE WHEN news.reason IN ('version', 'watched') OR record.author IN"  # noqa: S608
-    f" (SELECT author FROM person WHERE trust = 'trusted') OR {in_circle_sql()}"
-    " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question', 'addressed')"
-    f" AND (record.author IN (SELECT author FROM near) OR {IS_RELAYED_BY_NEAR}"
-    f" OR {tells_user_sql()} OR (record.kind = 'comment' AND EXISTS (SELECT 1 FROM {copy_row_sql()}))))"
-    f" OR ({by_colleague_sql()} AND (news.reason NOT IN ('published', 'feed')"
-    f" OR record.audience LIKE 'did:%' OR record.audience GLOB '{SET_PREFIX}*'))"
-    f" OR (news.reason = 'feed' AND {_FEED_NUMBER_OF_ITEM_SQL} IS NOT NULL) THEN news.reason END"
-)
 _IS_NEW_PAGE = (
     "(since IS 0 AND EXISTS (SELECT 1 FROM record AS one WHERE one.id = record.item"
     " AND one.author = record.author))"
@@ -133,15 +111,14 @@ _EVENT_STILL_APPLIES = (
 )
 """SQL condition: the entry's event still applies. For example, a trashed page is still in the trash."""
 _IS_PUBLICATION_OR_EDIT_SQL = (
-    "(news.reason IS 'published' OR news.reason IS 'addressed'"
-    " OR (news.reason IS 'watched' AND news.event IS NULL))"
+    "(news.reason IS 'published' OR news.reason IS 'addressed' OR (news.is_watched AND news.event IS NULL))"
 )
 """SQL condition: the entry reports an ordinary publication, or a watched change without an event."""
 # This omits news from people no longer trusted, matches of removed questions, and attachments.
 _SHOULD_REPORT_NEWS_SQL = (
-    f"({_VALID_REASON} IS NOT NULL OR record.rowid IN"  # noqa: S608
+    f"({VALID_REASON_SQL} IS NOT NULL OR record.rowid IN"  # noqa: S608
     " (SELECT record FROM watch_match JOIN watch ON watch.number = watch_match.watch))"
-    f" AND (NOT {_IS_PUBLICATION_OR_EDIT_SQL} OR {_IS_REMARK} OR {no_attachment_sql()}"
+    f" AND (NOT {_IS_PUBLICATION_OR_EDIT_SQL} OR {IS_REMARK_SQL} OR {no_attachment_sql()}"
     " OR record.rowid IN (SELECT record FROM watch_match))"
     # An unread mention stands for the later versions of its text too.
     f" AND NOT ({_IS_PUBLICATION_OR_EDIT_SQL} AND record.head AND EXISTS"
@@ -156,7 +133,7 @@ class FoundNews:
 
     seq: int
     rowid: int
-    reason: Reason | None
+    reason: NewsReason | None
     """Why the arrival is news. None means that it only matches the saved searches in `watches`."""
     watches: tuple[int, ...] = ()
     covered_rows: tuple[int, ...] = ()
@@ -187,18 +164,11 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
     # Since the check, a record may have been retracted, its row reused, or a question removed.
     insert_from_values(
         db,
-        "INSERT OR IGNORE INTO news (seq, record, reason, event, actor, since, about)",
-        "SELECT seq, record, column3, column4, column5, column6, item FROM found"
+        "INSERT OR IGNORE INTO news (seq, record, reason, event, actor, since, is_watched, about)",
+        "SELECT seq, record, column3, column4, column5, column6, column7, item FROM found"
         " JOIN arrival ON (seq, record) = (column1, column2) CROSS JOIN record ON record.rowid = column2",
         [
-            (
-                news.seq,
-                news.rowid,
-                _WATCHED_PAGE_NEWS_REASON if news.is_watched else news.reason,
-                news.event,
-                news.actor,
-                news.since,
-            )
+            (news.seq, news.rowid, news.reason, news.event, news.actor, news.since, news.is_watched)
             for news in found_news
         ],
     )
@@ -216,7 +186,7 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
         [(number, news.rowid) for news in found_news for number in news.watches],
     )
     db.executemany(
-        "UPDATE news SET reason = NULL, since = NULL WHERE record = ? AND reason IN ('version', 'watched')",
+        "UPDATE news SET reason = NULL, since = NULL, is_watched = 0 WHERE record = ? AND reason = 'version'",
         [(row,) for news in found_news for row in news.covered_rows],
     )
     _drop_outdated_entries(db, [news.seq for news in found_news])
@@ -226,8 +196,8 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
     if count > MAX_NEWS:
         db.execute(
             "DELETE FROM news WHERE seq IN"  # noqa: S608
-            f" (SELECT seq FROM news ORDER BY {_IS_PERSONAL}, reason IS NOT ?, seq LIMIT ?)",
-            (_WATCHED_PAGE_NEWS_REASON, count - MAX_NEWS),
+            f" (SELECT seq FROM news ORDER BY {IS_PERSONAL_SQL}, NOT is_watched, seq LIMIT ?)",
+            (count - MAX_NEWS,),
         )
         _drop_orphaned_matches(db)
 
@@ -240,7 +210,7 @@ def report_text_arrived(db: sqlite3.Connection, version: Cid) -> None:
         db.execute("DELETE FROM news WHERE record = ?", (row,))
         db.execute(
             "INSERT INTO news (seq, record, reason, event, actor, about) VALUES (?, ?, ?, ?, ?, ?)",
-            (take_arrival_seq(db), row, Reason.VERSION, ARRIVED, author, item),
+            (take_arrival_seq(db), row, NewsReason.VERSION, ARRIVED, author, item),
         )
 
 
@@ -252,7 +222,7 @@ def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> N
     rows = select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new_seqs)
     db.executemany(
         "DELETE FROM news WHERE about = ?1 AND reason IN ('version', 'published', 'addressed')"
-        " AND event IS NULL"
+        " AND event IS NULL AND NOT is_watched"
         " AND EXISTS (SELECT 1 FROM version WHERE version.record = news.record AND NOT is_distinct"
         " AND number <= (SELECT max(number) FROM version WHERE item = ?1) - ?2)"
         " AND NOT EXISTS (SELECT 1 FROM watch_match WHERE watch_match.record = news.record)",
@@ -298,9 +268,10 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
     condition, item_values = _item_clause(item)
     rows = db.execute(
         "SELECT news.seq, record.rowid, coalesce(actor, record.author), record.time, record.item,"  # noqa: S608
-        f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_VALID_REASON}, {_IS_CHANGE}, "
-        f"{_FEED_NUMBER_OF_ITEM_SQL},"
-        f" coalesce(event, ''), coalesce(audience, 'public'), news.since, {_SPEAKER}, {_IS_QUESTION}"
+        f" CASE WHEN {IS_REMARK_SQL} THEN record.kind ELSE '' END, {VALID_REASON_SQL}, {_IS_CHANGE}, "
+        f"{FEED_NUMBER_SQL},"
+        f" coalesce(event, ''), coalesce(audience, 'public'), news.since, {_SPEAKER}, {_IS_QUESTION},"
+        " is_watched"
         " FROM news CROSS JOIN record ON record.rowid = news.record"
         f" WHERE {condition} AND {clause} AND {_SHOULD_REPORT_NEWS_SQL} ORDER BY news.seq",
         (*item_values, *values),
@@ -314,16 +285,13 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
         watch_names[record].append(name)
     entries = []
     for seq, rowid, author, time, cid, remark, reason, is_edit, feed, event, *further_columns in rows:
-        audience, since, speaker, is_question = further_columns
-        reported_reason = _reported_reason(reason, remark)
-        if reported_reason in (Reason.PUBLISHED, Reason.FEED) and rowid in watch_names:
-            reported_reason = Reason.MATCH
+        audience, since, speaker, is_question, is_watched = further_columns
         watches = tuple(watch_names[rowid])
         piece = NewsPiece(
             seq,
             author,
             time,
-            reported_reason,
+            shown_reason(reason, has_matches=bool(watches)),
             watches,
             remark,
             cid,
@@ -334,13 +302,13 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
             is_question=bool(is_question),
         )
         piece = _with_folder(db, piece)
-        entries.append(NewsEntry(piece, rowid, None, audience, reason == _WATCHED_PAGE_NEWS_REASON, since))
+        entries.append(NewsEntry(piece, rowid, None, audience, bool(is_watched), since))
     return entries
 
 
 def _with_folder(db: sqlite3.Connection, piece: NewsPiece) -> NewsPiece:
     """Give an addressed item its import or its folder, by which a whole folder becomes one line."""
-    if piece.reason is not Reason.ADDRESSED or piece.remark or piece.item is None:
+    if piece.reason is not NewsReason.ADDRESSED or piece.remark or piece.item is None:
         return piece
     row = db.execute(
         "SELECT batch FROM item_state WHERE item = ? AND batch NOT NULL", (piece.item,)
@@ -349,12 +317,6 @@ def _with_folder(db: sqlite3.Connection, piece: NewsPiece) -> NewsPiece:
         return replace(piece, batch=row[0])
     path = state_of(db, piece.item).path or ""
     return replace(piece, folder=path[1:].partition("/")[0])
-
-
-def _reported_reason(reason: str | None, remark: str) -> Reason:
-    if reason == _WATCHED_PAGE_NEWS_REASON:
-        return Reason.COMMENT if remark else Reason.VERSION
-    return Reason.MATCH if reason is None else Reason(reason)
 
 
 def next_change_by_time(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> float:
@@ -383,10 +345,10 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
     clause, values = _visible_item_clause(now, leads=True)
     rows = db.execute(
         "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
-        f" CASE WHEN {_IS_REMARK} THEN kind ELSE '' END, reason,"
-        f" item <> id AND NOT {_IS_REMARK} AND event IS NULL AND NOT {_IS_NEW_PAGE},"
-        f" coalesce({_FEED_NUMBER_OF_ITEM_SQL}, 0), seen, coalesce(event, ''), since,"
-        f" {_SPEAKER}, {_IS_QUESTION}"
+        f" CASE WHEN {IS_REMARK_SQL} THEN kind ELSE '' END, reason,"
+        f" item <> id AND NOT {IS_REMARK_SQL} AND event IS NULL AND NOT {_IS_NEW_PAGE},"
+        f" coalesce({FEED_NUMBER_SQL}, 0), seen, coalesce(event, ''), since,"
+        f" {_SPEAKER}, {_IS_QUESTION}, is_watched"
         " FROM seen_news CROSS JOIN record ON record.rowid = seen_news.record"
         f" WHERE understood AND iif(event IS NULL, {clause}, {_ITEM_EXISTS}) AND {_MATCHES_AUDIENCE_SQL} "
         "ORDER BY seen DESC",
@@ -394,13 +356,12 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
     )
     entries = []
     for seq, row, actor, time, item, remark, reason, is_edit, feed, *further_columns in rows:
-        seen_at, event, since, speaker, is_question = further_columns
-        reported_reason = _reported_reason(reason, remark)
+        seen_at, event, since, speaker, is_question, is_watched = further_columns
         piece = NewsPiece(
             seq,
             actor,
             time,
-            reported_reason,
+            NewsReason(reason),
             (),
             remark,
             item,
@@ -411,7 +372,7 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
             is_question=bool(is_question),
         )
         piece = _with_folder(db, piece)
-        entries.append(NewsEntry(piece, row, seen_at, None, reason == _WATCHED_PAGE_NEWS_REASON, since))
+        entries.append(NewsEntry(piece, row, seen_at, None, bool(is_watched), since))
     return entries
 
 
@@ -439,7 +400,7 @@ def _visibility_clause(now: int) -> tuple[str, list[object]]:
     item_is_visible, visible_item_values = _visible_item_clause(now)
     # A mention is reported only once, so its entry must outlast its version.
     other_news = (
-        f"({_IS_REMARK} OR news.reason = 'mention' OR {IS_MERGED_BY_JOIN})"
+        f"({IS_REMARK_SQL} OR news.reason = 'mention' OR {IS_MERGED_BY_JOIN})"
         f" AND record.shown AND {item_is_visible}"
     )
     is_visible = f"iif(news.event IS NULL, ({item_clause}) OR ({other_news}), {_EVENT_STILL_APPLIES})"
@@ -473,15 +434,15 @@ def _move_to_history(db: sqlite3.Connection, condition: str, values: Sequence[ob
     values = [*values, now + MAX_AHEAD_MS]
     clause, more_values = _visibility_clause(now)
     db.execute(
-        "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen, event, actor, since)"
-        f" SELECT seq, record.rowid, coalesce(reason, 'published'), ?, event, actor, since {from_where}"
-        f" AND {clause} AND {_SHOULD_REPORT_NEWS_SQL}",
+        "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen, event, actor, since, is_watched)"
+        f" SELECT seq, record.rowid, coalesce(reason, 'published'), ?, event, actor, since, is_watched"
+        f" {from_where} AND {clause} AND {_SHOULD_REPORT_NEWS_SQL}",
         (now, *values, *more_values),
     )
     db.execute(f"DELETE FROM news WHERE seq IN (SELECT seq {from_where})", values)  # noqa: S608
     if db.execute("SELECT count(*) FROM seen_news").fetchone()[0] > MAX_SEEN_NEWS:
         db.executemany(
-            f"DELETE FROM seen_news WHERE seq IN (SELECT seq FROM seen_news WHERE ({_IS_PERSONAL}) = ?"  # noqa: S608
+            f"DELETE FROM seen_news WHERE seq IN (SELECT seq FROM seen_news WHERE ({IS_PERSONAL_SQL}) = ?"  # noqa: S608
             " ORDER BY seen DESC, seq DESC LIMIT -1 OFFSET ?)",
             [(True, MAX_SEEN_NEWS), (False, MAX_SEEN_NEWS)],
         )
