@@ -51,7 +51,7 @@ def events(anna: AnyNode, bruno: AnyNode) -> Iterator[tuple[str, Callable[[], ob
     yield "a rating", act("rate", old[1], "4")
     yield "a tag", act("tag", old[1], "fruit")
     yield "a share", act("share", anna.publish("Medlars", "--to", "public"))
-    yield "a change of folder", act("edit", old[1], "--folder", "garden")
+    yield "a change of folder", act("move", old[1], "--folder", "garden")
     yield "a question", act("ask", "When do quinces ripen?", "--to", "trusted")
     yield "a new name", act("config", "set", "name", "Bruno B.")
     yield "a vouch", lambda: (bruno.pkn("trust", far, "Chiara", "--yes"), bruno.pkn("vouch", far))

@@ -127,7 +127,7 @@ ALIASES: dict[str, str] = {
     "whoami": "id",
 }
 
-# Released names that people type from habit. They work, and a hint names the command. `guesses` has others.
+# Names that people type from habit. They work, and a hint names the command. `guesses` has others.
 HABITUAL_NAMES: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "logs": "log"}
 
 NEVER_SUGGESTED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}

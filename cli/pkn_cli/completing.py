@@ -67,7 +67,6 @@ def _escape_for_click_script(word: str) -> str:
 
 
 def _complete_items(app: App, prefix: str, *, trash: bool = False) -> Completions:
-    from pkn_cli.failures import Failure
     from pkn_cli.output.references import item_ref
     from pkn_protocol.control.summaries import ITEMS, ListFilter
     from pkn_protocol.control.titles import TITLES, TitlesRequest
@@ -75,9 +74,8 @@ def _complete_items(app: App, prefix: str, *, trash: bool = False) -> Completion
     for item in app.client.call(ITEMS, ListFilter(limit=_MAX_ITEMS, trash=trash)).items:
         yield item_ref(item.item), item.title
     if prefix:
-        with suppress(Failure):  # An older daemon has no such route.
-            for title in app.client.call(TITLES, TitlesRequest(prefix, trash)).titles:
-                yield title, ""
+        for title in app.client.call(TITLES, TitlesRequest(prefix, trash)).titles:
+            yield title, ""
 
 
 def _complete_people(app: App, _: str) -> Completions:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from pkn_cli.output.command_hints import program_prefix, typed
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.wrapping import wrap_for_stream
 
@@ -51,13 +50,7 @@ class App:
         if self._client is None:
             from pkn_cli.client import ControlClient
 
-            self._client = ControlClient(
-                self.home,
-                start_hint=f"start it with: {typed('up')}",
-                warn=self.warn,
-                program=program_prefix(),
-            )
-            self._client.awaits_start = self._waits_for_daemon_start
+            self._client = ControlClient(self.home, warn=self.warn, awaits_start=self._waits_for_daemon_start)
         return self._client
 
     def call_for_result(self, route: Route[Request, Result], request: Request | None = None) -> Result:

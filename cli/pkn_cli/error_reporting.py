@@ -69,15 +69,6 @@ def run_and_report_errors(run: Callable[[], object], *, as_json: bool) -> int:
 
 def usage_failure(error: click.UsageError, line: list[str] | None = None) -> Failure:
     """Word click's error. `line` has the command's name and its arguments, which may be a known guess."""
-    if isinstance(error, click.NoSuchOption) and error.ctx is not None:
-        hidden_flags = {
-            flag
-            for option in error.ctx.command.params
-            if getattr(option, "hidden", False)
-            for flag in option.opts
-        }
-        similar_flags = [flag for flag in error.possibilities or () if flag not in hidden_flags]
-        error = click.NoSuchOption(error.option_name, error.message, similar_flags, error.ctx)
     message = error.format_message().rstrip(".")
     path = error.ctx.command_path if error.ctx is not None else "pkn"
     hint = f"see {mark_unbreakable(f'{path} --help')}"

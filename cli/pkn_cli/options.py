@@ -149,18 +149,6 @@ keep_metadata = click.option(
 )
 
 
-def hidden(*options: _Decorator) -> _Decorator:
-    """Add old options that a newer command has replaced. They work, but help and completion omit them."""
-
-    def decorate(function: Any) -> Any:
-        visible_option_count = len(getattr(function, "__click_params__", ()))
-        for option in combined(*options)(function).__dict__["__click_params__"][visible_option_count:]:
-            option.hidden = True
-        return function
-
-    return decorate
-
-
 def combined(*options: _Decorator) -> _Decorator:
     """Combine several option decorators into one, keeping their order."""
 

@@ -26,6 +26,7 @@ from pkn_cli.error_reporting import run_and_report_errors, usage_failure, wants_
 from pkn_cli.failures import Exit as Status
 from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.flags import find_flags
+from pkn_cli.release import RELEASE, OtherRelease
 
 _LISTS_ALL_KEY = "pkn.lists_all"
 """Key in click's `Context.meta` that makes the help list all commands."""
@@ -98,7 +99,9 @@ class RootGroup(click.Group):
             line = ctx.meta.get(_LINE_KEY)
             # The guess was taken as an argument, as in `pkn peers list`. A real subcommand is no guess.
             is_plain_command = line and not isinstance(self.get_command(ctx, line[0]), click.Group)
-            if is_plain_command and not (isinstance(failure, NotRunning) or failure.candidates):
+            if is_plain_command and not (
+                isinstance(failure, NotRunning | OtherRelease) or failure.candidates
+            ):
                 failure.hint = guesses.answer(ctx.meta[_LINE_KEY]) or failure.hint
             raise
 
@@ -181,14 +184,12 @@ def _on_version_option(context: click.Context, _: click.Parameter, value: bool) 
 
 
 def _print_version(*, as_json: bool) -> None:
-    from importlib.metadata import version
-
     if as_json:
         import json
 
-        click.echo(json.dumps({"version": version("pknd")}))
+        click.echo(json.dumps({"version": RELEASE}))
     else:
-        click.echo(f"pkn {version('pknd')}")
+        click.echo(f"pkn {RELEASE}")
 
 
 @click.group(

@@ -17,6 +17,6 @@ def record_shown_text(
     The user may sign a text as read only after seeing it. With `since_versions`, the user saw only the
     changes since those versions.
     """
-    # The text is printed already, and an older daemon has no such route.
+    # The text is printed already, so a daemon that cannot write must not make the command fail.
     with suppress(Failure):
         app.client.json(sign_offs.NOTE_SHOWN.of(item), sign_offs.ShownText(shown_versions, since_versions))

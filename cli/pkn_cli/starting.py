@@ -16,10 +16,11 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.command_hints import mark_unbreakable, shell_command, typed
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.release import RELEASE
 from pkn_cli.service.calls import run_manager
 from pkn_cli.service.manager import ServiceManager, daemon_command, errors_file, installed_service
 from pkn_client.process import find_daemon_pid
-from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
+from pkn_protocol.control.status import SHUT_DOWN, UPGRADE_FILE, Stopping
 from pkn_system import system
 from pkn_system.home import SOCKET_CHECK_SECONDS, TRACE_FILE_NAME, has_temporary_folder
 
@@ -142,6 +143,16 @@ def _await_daemon(app: App, on_upgrade: Callable[[str], None]) -> bool:
     return True
 
 
+def check_started_release(status: JsonObject) -> None:
+    """Raise Failure if a service, or another command at the same moment, has started another release."""
+    if status["version"] != RELEASE:
+        raise Failure(
+            "other-release",
+            f"another installation has started pkn {status['version']}, and this command is {RELEASE}",
+            f"use that installation, or let the service start this one: {typed('service install')}",
+        )
+
+
 def is_new_home(home: Path) -> bool:
     """Tell whether the home folder is unused: it has no identity, and no user name in its settings."""
     identity_files = ("keys/device.key", "keys/author.key", "keys/author.pub", "pkn.db")
@@ -159,7 +170,7 @@ def is_new_home(home: Path) -> bool:
 
 def _fetch_status(app: App) -> JsonObject | None:
     try:
-        return app.client.json(STATUS)
+        return app.client.status_of_any_release()
     except Failure as failure:
         if failure.code not in _NOT_READY_CODES:
             raise

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import fields
 
+from pkn_cli.release import RELEASE
 from pkn_protocol.control.items import ItemDetail, Published, Ratings, TextState
 from pkn_protocol.control.people import Found, Peer, PeerState, Person, Trust
 from pkn_protocol.control.query import Hit, Mark
@@ -22,7 +23,7 @@ STATUS = Status(
     name="Ada",
     device=DEVICE,
     home="/home/ada/pkn",
-    version="0.1.0",
+    version=RELEASE,
     uptime_s=7200.0,
     records=40,
     items=12,

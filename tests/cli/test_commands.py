@@ -66,8 +66,8 @@ def _result(*hits: Any, complete: bool = True) -> dict[str, Any]:
 def test_status_is_shown_with_the_reminder_of_the_words(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     daemon.on("GET", "/v1/status", STATUS)
     shown = run("status").stdout
-    assert "12 items in 40 records by 3 people" in shown
-    assert "192.168.1.5:7867" in shown and "up 2 h" in shown
+    assert "12 items" in shown and "40 by 3 people" in shown
+    assert "192.168.1.5:7867" in shown and "for 2 hours" in shown
     assert "pkn identity recovery-words" in shown
     assert ask("status") == to_json(STATUS)
     daemon.on("GET", "/v1/status", replace(STATUS, author_secret_on_disk=False))
@@ -161,7 +161,7 @@ def test_a_long_title_does_not_widen_every_row(run: Run, daemon: FakeDaemon) -> 
     long = replace(SUMMARY, title="word " * 60)
     daemon.on("GET", "/v1/items", ItemList((SUMMARY, long)))
     _, short, wide = run("list").stdout.splitlines()
-    assert len(short) < 140
+    assert len(short) < 150
     assert "word " * 59 in wide
     daemon.on("POST", "/v1/items", replace(PUBLISHED, title="word " * 60))
     assert len(run("publish", "-", text="x").stdout) < 140
@@ -183,15 +183,15 @@ def test_hits_show_rank_reference_title_author_distance_age_tags_and_passage(
     assert (result.exit_code, result.stderr) == (0, "")
     assert result.stdout.splitlines() == [
         " 1  h2kq7xmv3a  Boundary layers",
-        "    ~Bea (claimed) · distance 2 · 3 d · #physics/fluids · #drag",
+        "    “Bea” (unverified) · friend's friend · 3 days ago · #physics/fluids · #drag",
         "    The **boundary** **layer** turns turbulent.",
         "",
         " 2  h2kq7xmv3a  Boundary layers",
-        "    Ann · distance 1 · 3 d · #physics/fluids · #drag",
+        "    Ann · friend · 3 days ago · #physics/fluids · #drag",
         "    The **boundary** **layer** turns turbulent.",
         "",
         " 3  h2kq7xmv3a  Mine",
-        "    you · 3 d · 1.2 kB, not on this machine · #physics/fluids · #drag",
+        "    you · 3 days ago · preview only · #physics/fluids · #drag",
         "    Short.",
     ]
 
@@ -211,7 +211,7 @@ def test_the_first_writer_stands_before_the_last_editor(run: Run, daemon: FakeDa
     daemon.stream("POST", "/v1/query", _result(replace(HIT, begun_by=first)))
     daemon.on("GET", "/v1/items/x", replace(DETAIL, begun_by=first))
     for words in (("query", "drag"), ("show", "x")):
-        assert "Wanda, changed by ~Bea (claimed)" in run(*words).stdout
+        assert "Wanda, changed by “Bea” (unverified)" in run(*words).stdout
 
 
 def test_explain_shows_the_factors(run: Run, daemon: FakeDaemon) -> None:
@@ -244,7 +244,7 @@ def test_no_hit_is_no_error(run: Run, daemon: FakeDaemon) -> None:
     daemon.stream("POST", "/v1/query", _result())
     result = run("query", "drag")
     assert (result.exit_code, result.stdout) == (0, "")
-    assert result.stderr == "nothing found for 'drag'; 2 of 3 peers answered\n"
+    assert result.stderr == "nothing found for 'drag'; 2 of 3 computers answered\n"
 
 
 @pytest.mark.needs("posix")
@@ -259,12 +259,12 @@ def test_a_deadline_that_passed_is_told(run: Run, ask: Ask, daemon: FakeDaemon) 
     daemon.stream("POST", "/v1/query", _result(HIT, complete=False))
     result = run("query", "drag")
     assert result.exit_code == 0
-    assert "not complete: 2 of 3 peers answered in time; --timeout 10 waits longer" in result.stderr
+    assert "not complete: 2 of 3 computers answered in time; --timeout 10 waits longer" in result.stderr
     assert "--timeout 5 waits longer" in run("query", "drag", "--timeout", "0.001").stderr
     assert ask("query", "drag")["complete"] is False
 
 
-def test_a_query_has_no_key_that_an_older_daemon_would_refuse(run: Run, daemon: FakeDaemon) -> None:
+def test_a_query_leaves_out_its_defaults(run: Run, daemon: FakeDaemon) -> None:
     daemon.stream("POST", "/v1/query", _result(HIT))
     run("query", "drag")
     assert daemon.body() == {"query": "drag"}
@@ -297,7 +297,7 @@ def test_list_is_a_table_with_a_reference_first(run: Run, ask: Ask, daemon: Fake
     result = run("list", "--limit", "2")
     head, first, second = result.stdout.splitlines()
     assert head.split() == ["item", "kind", "title", "author", "age", "size", "to", "tags"]
-    assert first.startswith("h2kq7xmv3a  note") and "~Bea (claimed)" in first
+    assert first.startswith("h2kq7xmv3a  note") and "“Bea” (unverified)" in first
     assert "1e5�[2J" in second
     assert "newest 2" in result.stderr
     assert [item["id"] for item in ask("list", "--limit", "2")["items"]] == [ITEM, ITEM]
@@ -330,7 +330,7 @@ def test_show_prints_fields_and_text(run: Run, ask: Ask, daemon: FakeDaemon) -> 
     daemon.on("GET", "/v1/items/h2kq7xmv3a", evil)
     result = run("show", "h2kq7xmv3a", "--local", "--timeout", "2")
     assert result.stdout.startswith("T U\n")
-    assert "~Bea (claimed), rJVnaZkeFz · distance 2" in result.stdout
+    assert "“Bea” (unverified), rJVnaZkeFz · friend's friend" in result.stdout
     assert result.stdout.endswith("\n\none\n�[2Jtwo�\n")
     assert daemon.asked[-1].parameters == [("fetch", "0")]
     assert ask("show", "h2kq7xmv3a") == to_json(evil)
@@ -694,8 +694,8 @@ def test_people_are_listed_by_what_one_types(run: Run, daemon: FakeDaemon) -> No
     ann = replace(BEA_PERSON, petname="Ann Lee", trust=Trust.TRUSTED, distance=1, online=False, vouched=True)
     daemon.on("GET", "/v1/people", People((BEA_PERSON, ann)))
     _, bea, known = run("people").stdout.splitlines()
-    assert bea.split()[:3] == ["rJVnaZkeFz", "~Bea", "(claimed)"]
-    assert known.startswith("'Ann Lee'   Ann Lee  ") and "trusted" in known and "by you" in known
+    assert bea.split()[:3] == ["rJVnaZkeFz", "“Bea”", "(unverified)"]
+    assert known.startswith("'Ann Lee'   Ann Lee  ") and "friend" in known and "by you" in known
     daemon.on("GET", "/v1/people/Ann Lee/x", ann)
     assert "six words that they read out" in run("people", "Ann Lee/x").stdout
 
@@ -729,7 +729,7 @@ def test_acts_on_people(
     arguments: tuple[str, ...], act: str, body: Any, run: Run, ask: Ask, daemon: FakeDaemon
 ) -> None:
     daemon.on("POST", f"/v1/people/bea/{act}", BEA_PERSON)
-    assert "~Bea (claimed)" in run(*arguments).stdout
+    assert "“Bea” (unverified)" in run(*arguments).stdout
     assert daemon.body() == body
     assert ask(*arguments) == to_json(BEA_PERSON)
 
@@ -750,7 +750,18 @@ def test_peers_are_a_table(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     daemon.on("GET", "/v1/peers", peers)
     _, line = run("peers").stdout.splitlines()
     assert line.split() == [
-        *("3f3f3f3f3f3f", "~Bea", "(claimed)", "rJVnaZkeFz", "stranger", "online", "1.2", "ms", "4", "mdns")
+        *(
+            "3f3f3f3f3f3f",
+            "“Bea”",
+            "(unverified)",
+            "rJVnaZkeFz",
+            "stranger",
+            "online",
+            "1.2",
+            "ms",
+            "4",
+            "mdns",
+        )
     ]
     assert ask("peers") == to_json(peers)
     daemon.on("GET", "/v1/peers/3f3f3f3f", PEER)
@@ -771,7 +782,7 @@ def test_without_peers_one_reads_what_to_try(
 ) -> None:
     daemon.on("GET", "/v1/peers", Peers((), ("192.168.1.5:7867",), announcement))
     shown = run("peers").stdout
-    assert "No peers yet" in shown and "192.168.1.5:7867" in shown
+    assert "No other computer is known yet" in shown and "192.168.1.5:7867" in shown
     assert told in shown and "pkn connect" in shown
 
 

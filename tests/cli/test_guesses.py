@@ -76,7 +76,7 @@ def test_no_guess_shadows_a_line_that_a_command_takes(called: Called, home: Path
 
 
 def test_watch_takes_every_word_as_before(called: Called, run: Run) -> None:
-    for word in sorted(set(WORDS) - {"list", "remove"}):
+    for word in sorted(set(WORDS) - {"list", "remove", "--team", "--circle", "--folder"}):
         run("watch", word)
         assert called.pop()[1]["words"] == (word,)
 

@@ -80,7 +80,7 @@ def test_a_command_says_what_it_prints_and_takes_json(path: str) -> None:
 @pytest.mark.parametrize("path", PLAIN)
 def test_every_option_says_what_it_does(path: str) -> None:
     for parameter in PLAIN[path].params:
-        if isinstance(parameter, click.Option) and not parameter.hidden:
+        if isinstance(parameter, click.Option):
             assert parameter.help, parameter.opts
 
 
@@ -173,13 +173,36 @@ def test_restoring_a_title_names_the_trash(run: Run) -> None:
     assert "pkn trash restore Tunnel" in run("restore", "Tunnel").stderr
 
 
-@pytest.mark.parametrize("name", ["edit", "comment", "retract", "list", "history"])
-def test_replaced_options_stand_in_the_reference_alone(name: str, run: Run) -> None:
-    table = (REPOSITORY / "docs/commands.md").read_text("utf-8").partition("## Earlier spellings")[2]
-    rows = "".join(row for row in table.splitlines() if row.startswith(f"| `pkn {name} "))
-    hidden = {option.opts[0] for option in ALL[f"pkn {name}"].params if getattr(option, "hidden", False)}
-    assert hidden and hidden <= set(re.findall(r"--[a-z-]+", rows))
-    assert hidden.isdisjoint(re.findall(r"--[a-z-]+", run(name, "--help").stdout))
+@pytest.mark.parametrize(
+    ("spelling", "command"),
+    [
+        ("edit Tax --folder hr", "pkn move"),
+        ("edit Tax --before Leave", "pkn move"),
+        ("edit Tax --after Leave", "pkn move"),
+        ("edit Tax --first", "pkn move"),
+        ("edit hr/ --title People", "pkn move hr/ --title People"),
+        ("edit hr/ --team aero --title People", "pkn move"),
+        ("edit Tax --to private", "pkn move ITEM --to"),
+        ("edit Tax --kind page --yes --to=aero", "pkn move ITEM --to"),
+        ("retract Tax --trash", "pkn trash add"),
+        ("list --team aero --trash", "pkn trash list"),
+        ("ls --trash", "pkn trash list"),
+        ("retract --undo Tax", "pkn trash restore"),
+        ("retract Tax --erase --yes", "pkn erase"),
+        ("retract Tax --others --erase", "pkn erase"),
+        ("retract --team aero --words sesame", "pkn erase --words"),
+        ("comment Tax --please-read Soon", "pkn signoff request"),
+        ("comment Tax --person Ben --please-read", "pkn signoff request"),
+        ("comment Tax --read", "pkn signoff sign"),
+        ("comment Tax --approve", "pkn signoff approve"),
+        ("comment Tax --remind", "pkn signoff remind"),
+        ("comment Tax --end-request", "pkn signoff end"),
+        ("history Tax --signed", "pkn signoff list"),
+    ],
+)
+def test_a_removed_spelling_names_its_command(spelling: str, command: str, run: Run) -> None:
+    refused = run(*spelling.split())
+    assert refused.exit_code == 2 and command in refused.stderr
 
 
 @pytest.mark.slow

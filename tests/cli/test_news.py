@@ -70,7 +70,7 @@ def news(*lines: NewsLine, left: int = 0, upto: int = 7, looked: int | None = No
         ),
         (
             line(NewsReason.MATCH, item=SUMMARY, watches=("drag", "lift")),
-            "drag, lift: ~Bea (claimed) published Boundary layers  (note, 3 d, distance 2)",
+            "drag, lift: “Bea” (unverified) published Boundary layers  (note, 3 d, friend's friend)",
         ),
         (
             line(NewsReason.MATCH, 40, watches=("drag",)),
@@ -78,11 +78,11 @@ def news(*lines: NewsLine, left: int = 0, upto: int = 7, looked: int | None = No
         ),
         (
             line(NewsReason.COMMENT, comment=SAID),
-            "~Cem (claimed) commented on Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
+            "“Cem” (unverified) commented on Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
         ),
         (
             line(NewsReason.COMMENT, 7, comment=SAID),
-            "~Cem (claimed) wrote 7 comments, newest: Boundary layers: "
+            "“Cem” (unverified) wrote 7 comments, newest: Boundary layers: "
             "Not at \ufffd[2J high speeds.  (note, 2 h)",
         ),
         (
@@ -91,15 +91,15 @@ def news(*lines: NewsLine, left: int = 0, upto: int = 7, looked: int | None = No
         ),
         (
             line(NewsReason.COMMENT, comment=SAID, remark="answer"),
-            "~Cem (claimed) answered Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
+            "“Cem” (unverified) answered Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
         ),
         (
             line(NewsReason.COMMENT, comment=SAID, remark="reply"),
-            "~Cem (claimed) answered you on Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
+            "“Cem” (unverified) answered you on Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
         ),
         (
             line(NewsReason.COMMENT, comment=replace(SAID, text="4 of 5"), remark="rating", value=4),
-            "~Cem (claimed) rated Boundary layers: 4 of 5  (note, 2 h)",
+            "“Cem” (unverified) rated Boundary layers: 4 of 5  (note, 2 h)",
         ),
         (
             line(NewsReason.COMMENT, 3, comment=replace(SAID, text="4 of 5"), remark="rating", value=4),
@@ -107,7 +107,7 @@ def news(*lines: NewsLine, left: int = 0, upto: int = 7, looked: int | None = No
         ),
         (
             line(NewsReason.COMMENT, comment=SAID, remark="of a later release"),
-            "~Cem (claimed) commented on Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
+            "“Cem” (unverified) commented on Boundary layers: Not at \ufffd[2J high speeds.  (note, 2 h)",
         ),
         (
             line(NewsReason.VERSION, heads=2),
@@ -158,7 +158,7 @@ def test_without_news_one_reads_when_one_looked(run: Run, daemon: FakeDaemon) ->
     result = run("news")
     assert (result.stdout, result.stderr, result.exit_code) == ("", "nothing new\n", 0)
     daemon.on("GET", "/v1/news", news(upto=0, looked=NOW - 3 * 3_600_000))
-    assert run("news").stderr == "nothing new; you looked 3 h ago\n"
+    assert run("news").stderr == "nothing new; you looked 3 hours ago\n"
 
 
 def test_followed_news_are_a_line_each_and_marked_as_they_come(run: Run, daemon: FakeDaemon) -> None:
@@ -197,7 +197,7 @@ def test_a_script_that_follows_loses_no_news_of_people(run: Run, daemon: FakeDae
 
 def test_status_counts_news(run: Run, daemon: FakeDaemon) -> None:
     daemon.on("GET", "/v1/status", replace(STATUS, news=3))
-    assert "3 items: pkn news" in run("status").stdout
+    assert "3 new or changed items; see pkn news" in run("status").stdout
     daemon.on("GET", "/v1/status", STATUS)
     assert "pkn news" not in run("status").stdout
 
@@ -246,7 +246,7 @@ def test_matches_are_printed_as_they_come(run: Run, daemon: FakeDaemon) -> None:
     )
     result = run("watch", "layers")
     assert result.stdout.splitlines() == [
-        "h2kq7xmv3a  ~Bea (claimed) published Boundary layers  (note, 3 d, phrase not confirmed)",
+        "h2kq7xmv3a  “Bea” (unverified) published Boundary layers  (note, 3 d, phrase not confirmed)",
         "h2kq7xmv3a  you changed Boundary layers  (note, 3 d)",
     ]
     assert "watching" in result.stderr and "3 matches came too fast" in result.stderr
@@ -291,7 +291,7 @@ def test_questions_are_saved_listed_and_removed(run: Run, ask: Ask, daemon: Fake
     assert daemon.body()["query"] == "layers"
     daemon.on("GET", "/v1/watches", Watches((WATCH,)))
     row = run("watch", "list").stdout.splitlines()[1]
-    assert row.startswith("lay\ufffders  ") and row.endswith("1 d ago")
+    assert row.startswith("lay\ufffders  ") and row.endswith("1 day ago")
     assert " tag:air author:'Bea L' kind:note since:" in row
     assert ask("watch", "list") == to_json(Watches((WATCH,)))
     daemon.on("DELETE", "/v1/watches/my layers", WATCH)
@@ -325,7 +325,7 @@ def test_ask_publishes_a_question_and_says_who_may_know(run: Run, ask: Ask, daem
     )
     assert (daemon.body()["query"], daemon.body()["question"]) == ("Why drag?", True)
     assert "Why drag?" in result.stdout and "question" in result.stdout
-    assert "may know the answer: Bea\ufffd, ~Cy (claimed);" in result.stderr
+    assert "may know the answer: Bea\ufffd, “Cy” (unverified);" in result.stderr
     assert ask("ask", "-", text="Why?\n\nReally.\n") == to_json(question)
     assert daemon.body()["text"] == "Why?\n\nReally.\n"
 
@@ -356,4 +356,4 @@ def test_on_a_terminal_each_line_of_news_fits(on_terminal: Terminal, daemon: Fak
 def test_a_claimed_name_is_marked_in_the_cause_of_a_departure() -> None:
     change = MemberChange("aero", BEA, "Cem", True, False, NOW, removed_by=("Ada",), added_by="Bea")
     [sentence] = people_sentences(replace(news(), members=(change,)))
-    assert "Bea added ~Cem (claimed), but Ada had removed Bea" in format_people_news(sentence)
+    assert "Bea added “Cem” (unverified), but Ada had removed Bea" in format_people_news(sentence)

@@ -1,4 +1,4 @@
-"""A terminal gets plain words and no ids. A pipe gets the released columns and fields."""
+"""A terminal gets no ids. A pipe gets the same words, with technical columns and fields."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def test_peers_begins_with_names_and_says_how_and_when(daemon: FakeDaemon, scree
     assert lines[4].startswith("Emil has not trusted you yet (last connected 2 days ago)")
     header, _, piped = map(cells, run("peers").stdout.splitlines())
     assert header == ["device", "name", "person", "trust", "state", "rtt", "items", "found"]
-    assert piped[3:5] == ["trusted", "seen 2 d ago"]
+    assert piped[3:5] == ["friend", "seen 2 d ago"]
 
 
 def test_connect_waits_for_the_name(daemon: FakeDaemon, screen: Screen) -> None:
@@ -83,7 +83,9 @@ def test_show_has_ids_only_on_request(daemon: FakeDaemon, screen: Screen, run: R
         "Keep it warm.",
     ]
     assert ["item", ITEM] in map(cells, screen("show", "x", "--ids"))
-    assert "\nh2kq7xmv3a · Carla · distance 1 · 2 d ago · trusted\nitem " in run("show", "x").stdout
+    assert (
+        "\nh2kq7xmv3a · Carla · friend · 2 days ago · shared with friends\nitem " in run("show", "x").stdout
+    )
 
 
 def test_named_readers_are_joined_as_in_a_sentence(daemon: FakeDaemon, screen: Screen) -> None:
@@ -152,7 +154,7 @@ def test_follow_counts_kept_back_files_as_waiting(daemon: FakeDaemon, screen: Sc
     folder = FollowedFolder("/notes", "trusted", 60, "following", kept_back=(FileNote("day.md", "ignored"),))
     daemon.on("GET", "/v1/folders", {"folders": [to_json(folder)]})
     assert cells(screen("follow")[1])[4] == "1 kept back"
-    assert cells(run("follow").stdout.splitlines()[1])[4] == "0"
+    assert cells(run("follow").stdout.splitlines()[1])[4] == "1 kept back"
 
 
 def test_status_leaves_technical_fields_to_a_pipe(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
@@ -160,7 +162,7 @@ def test_status_leaves_technical_fields_to_a_pipe(daemon: FakeDaemon, screen: Sc
     shown = " ".join(screen("status"))
     piped = run("status").stdout
     assert "other computer" in shown
-    for word in ("records", "pknd", "process"):
+    for word in ("records", "indexes", "process"):
         assert word in piped and word not in shown
 
 
@@ -187,25 +189,24 @@ def test_rare_tips_come_before_the_advice_to_ask(daemon: FakeDaemon, screen: Scr
 
 
 def test_a_narrow_screen_tells_a_colleagues_computers_apart(
-    daemon: FakeDaemon, on_terminal: Terminal, run: Run
+    daemon: FakeDaemon, on_terminal: Terminal
 ) -> None:
     laptop = replace(PEER, device="a" * 64, circles=("aero",), member_name="Bea")
     daemon.on("GET", "/v1/peers", Peers((laptop, replace(laptop, device="b" * 64)), (), Announcement.SEEN))
     _, shown = on_terminal("peers", NO_COLOR="1", COLUMNS="40")
     rows = map(cells, shown.splitlines()[2:])
     assert [(row[0], row[-1]) for row in rows] == [("Bea", "a" * 12), ("Bea", "b" * 12)]
-    assert "~Bea (claimed)" in run("peers").stdout
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1:7000", "[::1]:7000"])
 def test_status_offers_nobody_a_loopback_address(
     address: str, daemon: FakeDaemon, screen: Screen, run: Run
 ) -> None:
-    reach = Reachability("closed", "not reachable: it listens on this machine only")
+    reach = Reachability("closed", "not reachable: pkn accepts connections only from this computer")
     daemon.on("GET", "/v1/status", replace(STATUS, listen=(address,), reach=reach))
     shown = " ".join(screen("status"))
-    assert f"{address}; it works only on this computer" in shown and "machine" not in shown
-    assert ["internet", reach.summary] in map(cells, run("status").stdout.splitlines())
+    assert f"{address}; it works only on this computer" in shown
+    assert ["from outside", reach.summary] in map(cells, run("status").stdout.splitlines())
 
 
 def test_friends_friends_change_no_piped_row_of_who(daemon: FakeDaemon, screen: Screen, run: Run) -> None:

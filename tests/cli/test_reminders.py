@@ -21,10 +21,9 @@ def test_recovery_words_are_recalled_once_a_week(run: Run, daemon: FakeDaemon, h
     assert "pkn identity recovery-words" in run("status").stdout
 
 
-def test_status_has_words_and_no_keys_and_says_that_the_clock_is_wrong(run: Run, daemon: FakeDaemon) -> None:
-    status = replace(STATUS, fingerprint="one two three four five six", clock_off_s=-7300)
+def test_status_has_words_and_no_keys(run: Run, daemon: FakeDaemon) -> None:
+    status = replace(STATUS, fingerprint="one two three four five six")
     daemon.on("GET", "/v1/status", status)
     shown = run("status").stdout
     assert "one two three four five six" in shown
     assert "did:key" not in shown and STATUS.device not in shown
-    assert "2 h behind the clocks of your peers" in shown

@@ -78,7 +78,7 @@ def test_an_import_offers_to_retract_what_went_too_far(
     daemon: FakeDaemon, run: Run, on_terminal: Terminal, tmp_path: Path
 ) -> None:
     left = (
-        LeftItem("/n/a.md", ITEM, "public", "private"),
+        LeftItem("/n/a.md", ITEM, "public", "private", too_wide=True),
         LeftItem("/n/b.md", _OTHER, "private", "public"),
     )
     summary = ImportSummary(2, 0, (), {"private": 1, "public": 1}, left=left)

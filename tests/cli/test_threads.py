@@ -44,8 +44,8 @@ def test_threads_go_by_distance_and_time(run: Run, daemon: FakeDaemon) -> None:
     daemon.on("GET", "/v1/items/x", replace(DETAIL, comments=comments))
     shown = _shown(run)
     assert _in_order(shown, "first", "  reply", "    again", "mine", "orphan", "far")
-    assert "  Ada · distance 2 · 2 d ago · reply\n  reply\n" in shown
-    assert "    Ada · 1 d ago · edited · again\n" in shown
+    assert "  Ada · friend's friend · 2 days ago · reply\n  reply\n" in shown
+    assert "    Ada · 1 day ago · edited · again\n" in shown
     assert "--all" not in shown
 
 
@@ -86,7 +86,7 @@ def test_a_text_has_its_own_date(run: Run, daemon: FakeDaemon) -> None:
     dated = replace(DETAIL, dated=1_556_841_600_000, expires=NOW + 3 * _DAY + _DAY // 2)
     daemon.on("GET", "/v1/items/x", dated)
     shown = _shown(run)
-    assert " · 2019-05-03 · expires in 3 d · " in shown and "dated      2019-05-03" in shown
+    assert " · 2019-05-03 · expires in 3 days · " in shown and "dated      2019-05-03" in shown
     assert "\nwritten " in _shown(run, "--all")
 
 
@@ -118,10 +118,10 @@ def test_what_people_made_of_it_stands_below(run: Run, daemon: FakeDaemon) -> No
     )
     daemon.on("GET", "/v1/items/x", detail)
     shown = _shown(run)
-    assert "rated      4.5 of 5 (Ada 5, you 4)\n" in shown
-    assert "tagged     #drag (Ada, you)\n" in shown
-    assert "cuttings   cutting  One sentence, by ~Ada (claimed)\n" in shown
-    assert "linked by  link0  Link 0\n           link1  Link 1\n" in shown
+    assert "rated            4.5 of 5 (Ada 5, you 4)\n" in shown
+    assert "tagged           #drag (Ada, you)\n" in shown
+    assert "copy or excerpt  cutting  One sentence, by “Ada” (unverified)\n" in shown
+    assert "linked by        link0  Link 0\n                 link1  Link 1\n" in shown
     assert "Link 8" not in shown and "4 more: --all" in shown
     everything = _shown(run, "--all")
     assert "Link 8" in everything and "signature  good" in everything and detail.id in everything

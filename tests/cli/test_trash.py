@@ -18,7 +18,7 @@ def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: 
     def answered(answer: str, *words: str) -> str:
         with monkeypatch.context() as patch:
             patch.setattr("pkn_cli.retracting.can_ask", lambda: True)
-            done = ann.run("retract", *words, text=f"{answer}\n")
+            done = ann.run("erase", *words, text=f"{answer}\n")
         assert done.returncode == (answer == "n"), done.stderr
         return done.stderr + done.stdout
 
@@ -35,20 +35,20 @@ def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: 
         comment = ben.pkn("comment", door, "Rude")["id"]
         settle()
 
-        assert ann.run("retract", door, gate, "--trash").stdout.count("put into the trash") == 2
-        assert "Gate" in ann.run("list", "--trash", "--circle", "aero").stdout
-        assert [one["item"] for one in ann.pkn("retract", "--undo", door, "gate")["items"]] == [door, gate]
-        assert ann.pkn("list", "--trash")["items"] == []
+        assert ann.run("trash", "add", door, gate).stdout.count("put into the trash") == 2
+        assert "Gate" in ann.run("trash", "list", "--circle", "aero").stdout
+        assert [one["item"] for one in ann.pkn("trash", "restore", door, "gate")["items"]] == [door, gate]
+        assert ann.pkn("trash", "list")["items"] == []
 
-        assert f"pkn erase {door} --others" in ann.run("retract", door, "--erase", "--yes").stderr
-        assert "erases 1 version and 1 comment by Ben" in answered("n", door, "--erase")
-        assert answered("y", comment, "--erase").endswith("  erased\n")
+        assert f"pkn erase {door} --others" in ann.run("erase", door, "--yes").stderr
+        assert "erases 1 version and 1 comment by Ben" in answered("n", door)
+        assert answered("y", comment).endswith("  erased\n")
         assert "2 items cleaned" in answered("y", "--words", "qqsesame", "--circle", "aero")
-        again = ann.run("retract", "--words", "-", "--circle", "aero", "--yes", text="qqsesame\n")
+        again = ann.run("erase", "--words", "-", "--circle", "aero", "--yes", text="qqsesame\n")
         assert again.stdout == "nothing was found\n"
 
         # Ann's clean version is all that is left of Ben's text.
         assert ann.pkn("retract", gate, "--yes")["archived"]
-        assert ann.pkn("retract", door, "--erase", "--others", "--yes")["act"] == "erased"
+        assert ann.pkn("erase", door, "--others", "--yes")["act"] == "erased"
         settle()
-        assert [one["title"] for one in ben.pkn("list", "--trash")["items"]] == ["Gate"]
+        assert [one["title"] for one in ben.pkn("trash", "list")["items"]] == ["Gate"]

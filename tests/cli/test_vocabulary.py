@@ -1,4 +1,4 @@
-"""Users read one word for one thing. Released words, such as "circle", stay in what scripts parse."""
+"""Users read one word for one thing. The word "circle" stays in the API and as an alias."""
 
 from __future__ import annotations
 
@@ -32,25 +32,11 @@ SYNONYM = re.compile(
 KEPT_SYNONYMS = {
     "Reached this machine (UTC)": "a released column of a CSV file",
     "A compiler turns source code into machine instructions.": "a probe of the language model",
-    **dict.fromkeys(
-        (
-            "no known way to this machine",
-            "not reachable: it listens on this machine only",
-            "forward TCP port X on your router to this machine",
-            "connect to a friend whose machine is reachable",
-            "it listens on this machine only",
-            "this machine",
-            "whose machine",
-        ),
-        "a released field of status, which Reachability rewords for people",
-    ),
 }
 
 
 def _sentences(node: ast.AST) -> Iterator[str]:
-    """Yield the strings with a space, except docstrings, SQL, patterns and the words for pipes."""
-    if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "RELEASED_WORDINGS":
-        return
+    """Yield the strings with a space, except docstrings, SQL and patterns."""
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
         return
     if isinstance(node, ast.Call) and ast.unparse(node.func) == "lazy_pattern":
@@ -113,9 +99,9 @@ def test_both_words_are_completed(line: str) -> None:
 
 
 @pytest.mark.parametrize("word", ["team", "circle"])
-def test_a_script_gets_the_released_table(word: str, run: Run, daemon: FakeDaemon) -> None:
+def test_a_script_reads_team_too(word: str, run: Run, daemon: FakeDaemon) -> None:
     owner = {"id": "did:key:z", "name": "Me"}
     team = {"name": "aero", "owner": owner, "mine": True, "joined": True, "members": [], "items": 0}
     daemon.on("GET", "/v1/circles", from_json(Circles, {"circles": [team]}))
     result = run(word)
-    assert (result.stdout.split()[0], result.stderr) == ("circle", "")
+    assert (result.stdout.split()[0], result.stderr) == ("team", "")

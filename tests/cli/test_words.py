@@ -88,7 +88,7 @@ def test_references_are_what_one_types() -> None:
 
 
 def test_a_claimed_name_is_never_taken_for_a_chosen_one() -> None:
-    assert worded(name_by_id(ADA, "Ann", claimed=True, own=False)) == "~Ann (claimed)"
+    assert worded(name_by_id(ADA, "Ann", claimed=True, own=False)) == "“Ann” (unverified)"
     assert worded(name_by_id(ADA, "Ann", claimed=False, own=False)) == "Ann"
     assert worded(name_by_id(ADA, "", claimed=True, own=False)) == "haXgBZDvot"
     assert worded(name_by_id(ADA, "Ada", claimed=False, own=True)) == "you"

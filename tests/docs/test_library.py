@@ -18,7 +18,7 @@ from openapi_schema_validator import OAS32Validator
 
 import pkn_client
 from pkn_cli import failures
-from pkn_cli.client import ControlClient, path_of
+from pkn_cli.client import ControlClient
 from pkn_protocol.control import circles, items, news, people, status
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Route, Stream, all_routes
@@ -183,8 +183,8 @@ def test_only_the_errors_of_the_commands_client_have_an_exit_status(tmp_path: Pa
         pkn_client.connect(tmp_path).peers()
     assert not hasattr(error.value, "status")
     with pytest.raises(failures.NotRunning) as failure:
-        ControlClient(tmp_path, start_hint="start it").get(path_of("peers"))
-    assert (failure.value.status, failure.value.hint) == (3, "start it")
+        ControlClient(tmp_path, warn=print, awaits_start=False).get("/v1/peers")
+    assert (failure.value.status, failure.value.hint) == (3, "start it with: pkn up")
 
 
 def test_a_wrong_call_says_what_the_route_needs(tmp_path: Path) -> None:

@@ -81,7 +81,7 @@ def test_an_offline_edit_does_not_bring_a_moved_page_back(short_chain):
     assert "Load" in shown(anna, item)
     bea.stop()
     anna.stop()
-    carla.start().pkn("edit", item, "--to", "public", "--yes")
+    carla.start().pkn("move", item, "--to", "public", "--yes")
     anna.start().connect(carla)
     settle()
     audiences = [page["audience"] for page in anna.pkn("list")["items"]]

@@ -59,7 +59,7 @@ def test_queries_and_fetches_carry_nothing_sealed(tmp_path, seed):
                     person.pkn("edit", own[0], "-", text=text)
                     public[own[0]] = person, marker
                 case "narrow" if own:
-                    person.pkn("edit", own[0], "--to", "trusted", "--yes")
+                    person.pkn("move", own[0], "--to", "trusted", "--yes")
                     new = person.pkn("edit", person.pkn("show", own[0])["item"], "-", text=text)["id"]
                     sealed.append((person, new, marker, friends[person]))
                     del public[own[0]]

@@ -1,12 +1,8 @@
-"""The surface that programs rely on. Running this file lists it, for the folder `released`.
+"""The names that the manual shows, and that programs therefore rely on.
 
-A line is a name and its parts. A part of a call is `name`, `name=` with a default, or `*name` if it is
-given by keyword alone. Plain defaults of the control API's shapes are listed, since clients leave them out.
-
-A line `Class.@` lists the attributes that its instances get by assignment.
-
-Other programs need only `pkn_client`, and `control` of `pkn_protocol`. The other names of `pkn_protocol` are
-private, unless a listing has them.
+Running this file with a release's Python and its `docs` folder lists them, for the folder `released`.
+Each line has a name and its parts: the flags of a command, the keys of a shape, or the values of an enum.
+A key with a plain default appears a second time with that default, since clients leave it out.
 """
 
 from __future__ import annotations
@@ -14,143 +10,117 @@ from __future__ import annotations
 import ast
 import inspect
 import re
+import sys
 from collections.abc import Iterator
+from dataclasses import fields, is_dataclass
 from enum import Enum
-from functools import cache
 from importlib import import_module
 from pathlib import Path
-from pkgutil import walk_packages
+from pkgutil import iter_modules
+from types import ModuleType
 from typing import Any
 
 import click
 
 import pkn_client
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES
+from pkn_cli.root import pkn
+from pkn_client import signatures
 from pkn_protocol import control
-from pkn_protocol.control.routes import all_routes
+from pkn_protocol.control.routes import Route, Stream, parameter_name
 from pknd.main import argument_parser
 from pknd.storage.config.settings import SETTINGS
 
 Entries = Iterator[tuple[str, list[str]]]
 
 
-def parameters(function: Any) -> list[str]:
-    try:
-        found = inspect.signature(function).parameters.values()
-    except ValueError:  # a class with the constructor of a built-in
-        return []
-    is_shape = inspect.isclass(function) and ".control." in function.__module__
-    parts = []
-    for one in found:
-        part = "*" * (one.kind in (one.KEYWORD_ONLY, one.VAR_KEYWORD)) + one.name
-        if one.default is not one.empty or one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
-            part += f"={one.default}" if is_shape and isinstance(one.default, int | float | str) else "="
-        parts.append(part.replace(" ", "_"))
-    return [part for part in parts if part != "self"]
+def surface(docs: Path) -> dict[str, list[str]]:
+    """Return the parts of each name. A Python name counts if python.md or control-api.md shows it."""
+    manual = "\n".join((docs / page).read_text("utf-8") for page in ("python.md", "control-api.md"))
+    code = re.findall(r"(?s)```.*?```|`[^`]+`|\*\*\w+\*\*", manual)
+    shown = set(re.findall(r"\b[A-Za-z]\w*", " ".join(code)))
+    modules = [pkn_client, signatures]
+    modules += [import_module(f"{control.__name__}.{found.name}") for found in iter_modules(control.__path__)]
+    entries = dict(_program())
+    for module in modules:
+        for name in sorted(_defined_names(module) & shown):
+            entries.update(_python(f"{module.__name__}.{name}", getattr(module, name), shown))
+    return entries
 
 
-def members(owner: type[Enum]) -> list[str]:
-    return [f"{name}={one.value}".replace(" ", "_") for name, one in owner.__members__.items()]
+def _program() -> Entries:
+    yield "aliases", [f"{alias}={name}" for alias, name in (ALIASES | HABITUAL_NAMES).items()]
+    yield "pknd", [flag for action in argument_parser()._actions for flag in action.option_strings]
+    yield "settings", list(SETTINGS)
+    yield "pkn", _flags(pkn)
+    for name in COMMANDS:
+        yield from _command(f"pkn/{name}", pkn.get_command(click.Context(pkn), name))
 
 
-def instance_attributes(owner: type) -> list[str]:
-    """Return the public attributes that the methods of a class and of its bases assign to `self`."""
-    names: set[str] = set()
-    for base in _own_bases(owner):
-        for node in _classes_in(base.__module__).get(base.__name__, ()):
-            is_assigned = isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store)
-            if is_assigned and ast.unparse(node.value) == "self":
-                names.add(node.attr)
-    return sorted(name for name in names if not name.startswith("_"))
+def _command(name: str, command: Any) -> Entries:
+    yield name, _flags(command)
+    for word, subcommand in getattr(command, "commands", {}).items():
+        yield from _command(f"{name}/{word}", subcommand)
 
 
-@cache
-def _classes_in(module: str) -> dict[str, list[Any]]:
-    """Return the syntax nodes within each class of a module."""
-    classes = (node for node in _syntax_of(import_module(module)).body if isinstance(node, ast.ClassDef))
-    return {node.name: list(ast.walk(node)) for node in classes}
+def _flags(command: click.Command) -> list[str]:
+    flags = []
+    for option in command.params:
+        if isinstance(option, click.Option) and not option.hidden:
+            flags += [flag + "=" * (not option.is_flag) for flag in (*option.opts, *option.secondary_opts)]
+            flags += [f"{option.opts[0]}={choice}" for choice in getattr(option.type, "choices", ())]
+    return flags
 
 
-def _syntax_of(module: Any) -> ast.Module:
-    return ast.parse(Path(module.__file__).read_text(encoding="utf-8"))
-
-
-def _own_bases(owner: type) -> list[type]:
-    return [base for base in owner.__mro__ if base.__module__.startswith("pkn")]
-
-
-def _class_members(owner: type, path: str) -> Entries:
-    names = {key for base in _own_bases(owner) for key in vars(base)}
-    names -= {*getattr(owner, "__annotations__", ()), *getattr(owner, "__members__", ())}
-    yield from _python(owner, path, sorted(name for name in names if not name.startswith("_")))
-    if attributes := instance_attributes(owner):
-        yield f"{path}@", attributes
-
-
-def _defined(module: Any) -> list[str]:
+def _defined_names(module: ModuleType) -> set[str]:
     names = set(getattr(module, "__all__", ()))
-    for node in _syntax_of(module).body:
+    for node in ast.parse(inspect.getsource(module)).body:
         if isinstance(node, ast.ClassDef | ast.FunctionDef):
             names.add(node.name)
         elif isinstance(node, ast.Assign | ast.AnnAssign):
             target = node.targets[0] if isinstance(node, ast.Assign) else node.target
-            names.update(one.id for one in ast.walk(target) if isinstance(one, ast.Name))
-    return sorted(name for name in names if not name.startswith("_"))
+            names.update(name.id for name in ast.walk(target) if isinstance(name, ast.Name))
+    return names
 
 
-def _python(owner: Any, path: str, names: list[str]) -> Entries:
-    plain = []
-    for name in names:
-        value = getattr(owner, name)
-        if inspect.isclass(value) and issubclass(value, Enum):
-            yield f"{path}{name}[]", members(value)
-            yield from _class_members(value, f"{path}{name}.")
-        elif inspect.isclass(value) and value.__module__.startswith("pkn"):
-            yield f"{path}{name}()", parameters(value)
-            yield from _class_members(value, f"{path}{name}.")
-        elif inspect.isroutine(value) and callable(value):
-            yield f"{path}{name}()", parameters(value)
-        else:
-            plain.append(name)
-    if plain:
-        yield f"{path}*", plain
+def _python(name: str, value: Any, shown: set[str]) -> Entries:
+    if isinstance(value, Route):
+        yield name, _route_parts(value)
+    elif inspect.isroutine(value):
+        yield name, [parameter for parameter in inspect.signature(value).parameters if parameter != "self"]
+    elif not inspect.isclass(value):
+        yield name, []
+    elif issubclass(value, Enum):
+        yield name, [f"{member.name}={member.value}" for member in value]
+    elif is_dataclass(value):
+        yield name, list(_keys(value))
+    else:
+        yield name, []
+        for member, method in inspect.getmembers(value, inspect.isfunction):
+            if member in shown:
+                yield from _python(f"{name}.{member}", method, shown)
 
 
-def _command(name: str, command: click.Command) -> Entries:
-    flags = []
-    for one in command.params:
-        names = [*one.opts, *one.secondary_opts] if isinstance(one, click.Option) else []
-        flags += [flag + "=" * (not getattr(one, "is_flag", False)) for flag in names]
-        flags += [f"{''.join(names[:1])}={choice}" for choice in getattr(one.type, "choices", ())]
-    yield name, flags
-    for word, below in getattr(command, "commands", {}).items():
-        yield from _command(f"{name}/{word}", below)
+def _route_parts(route: Route[Any, Any]) -> list[str]:
+    parts = [route.method, route.path, f"reply={route.reply.__name__}"]
+    if route.switch:
+        parts.append(f"?{route.switch}")
+    if route.parameters:
+        parts += [f"?{parameter_name(field)}" for field in fields(route.parameters)]
+    if route.body:
+        parts.append(f"body={route.body.__name__}")
+    if isinstance(route, Stream):
+        parts += [f"event={event}" for event in route.events]
+    return parts
 
 
-def program() -> Entries:
-    """List commands with their flags, routes and settings."""
-    yield "aliases", [f"{alias}={name}" for alias, name in (ALIASES | HABITUAL_NAMES).items()]
-    yield "pknd", [flag for action in argument_parser()._actions for flag in action.option_strings]
-    for typed in (*COMMANDS, *ALIASES):
-        entry = COMMANDS[name := ALIASES.get(typed, typed)]
-        found = vars(import_module(f"pkn_cli.commands.{entry.module}")).values()
-        yield from _command(typed, next(c for c in found if isinstance(c, click.Command) and c.name == name))
-    yield "settings", list(SETTINGS)
-    yield "routes", sorted({one.method + re.sub(r"{\w+}", "{}", one.path) for one in all_routes().values()})
-
-
-def main() -> None:
-    sections = {"program": program()}
-    names = ["pkn_client"]
-    for package in (pkn_client, control):
-        names += [found.name for found in walk_packages(package.__path__, f"{package.__name__}.")]
-    for module in (import_module(name) for name in names if "._" not in name):
-        sections[module.__name__] = _python(module, "", _defined(module))
-    for title, entries in sections.items():
-        print(f"# {title}")
-        for name, parts in entries:
-            print(name, *parts)
+def _keys(shape: Any) -> Iterator[str]:
+    for field in fields(shape):
+        yield field.name
+        if isinstance(field.default, int | float | str) and field.default:
+            yield f"{field.name}={field.default}".replace(" ", "_")
 
 
 if __name__ == "__main__":
-    main()
+    for entry_name, entry_parts in surface(Path(sys.argv[1])).items():
+        print(entry_name, *entry_parts)

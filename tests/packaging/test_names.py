@@ -21,32 +21,26 @@ from tools.names.sources import Source
 )
 def test_a_name_that_says_nothing_is_refused(code, name):
     source = Source("pknd/pknd/a.py", code)
-    [problem] = find_problems(source, set())
+    [problem] = find_problems(source)
     assert f'"{name}"' in problem
-
-
-def test_a_released_name_is_exempt_but_no_local_variable_beside_it():
-    source = Source("protocol/pkn_protocol/a.py", "def merge(one):\n return [one for one in one]")
-    [problem] = find_problems(source, {"one"})
-    assert problem.startswith("protocol/pkn_protocol/a.py:2:")
 
 
 def test_prose_and_longer_names_pass():
     code = "'Take one.'\nMAX_PAGES = ALMOST_FULL = 1\nfor phone in 'one': pass"
-    assert not list(find_problems(Source("pknd/pknd/a.py", code), set()))
+    assert not list(find_problems(Source("pknd/pknd/a.py", code)))
 
 
 @pytest.mark.parametrize(
     "expression", ["a if b else c if d else e", "(a if b else c) if d else e", "a if (b if c else d) else e"]
 )
 def test_a_nested_conditional_expression_is_refused(expression):
-    [problem] = find_problems(Source("cli/pkn_cli/a.py", f"def f():\n return {expression}"), set())
+    [problem] = find_problems(Source("cli/pkn_cli/a.py", f"def f():\n return {expression}"))
     assert problem.startswith("cli/pkn_cli/a.py:2: conditional expressions are nested")
 
 
 def test_conditional_expressions_side_by_side_or_in_an_if_statement_pass():
     code = "if a:\n f(b if c else d, e if g else h)"
-    assert not list(find_problems(Source("cli/pkn_cli/a.py", code), set()))
+    assert not list(find_problems(Source("cli/pkn_cli/a.py", code)))
 
 
 @pytest.mark.parametrize(
@@ -54,10 +48,10 @@ def test_conditional_expressions_side_by_side_or_in_an_if_statement_pass():
     ['"(?:ab)*+"', 'b"(a|b)++"', '"(?>a(?:b)?+)"', '"(?:[(]a){2,}+"', 'f"(?:{word} ){{,{limit}}}+"'],
 )
 def test_a_possessive_group_that_python_3_11_2_misreads_is_refused(literal):
-    [problem] = find_problems(Source("pknd/pknd/a.py", f"PATTERN = {literal}"), set())
+    [problem] = find_problems(Source("pknd/pknd/a.py", f"PATTERN = {literal}"))
     assert problem.startswith("pknd/pknd/a.py:1: Python 3.11.2 misreads")
 
 
 @pytest.mark.parametrize("literal", ['"(?>ab)*+"', '"(?:a++)*"', r'r"(?:a\)*+)"', '"([)]++)"', '"&()*+,"'])
 def test_atomic_groups_and_possessive_characters_pass(literal):
-    assert not list(find_problems(Source("pknd/pknd/a.py", f"PATTERN = {literal}"), set()))
+    assert not list(find_problems(Source("pknd/pknd/a.py", f"PATTERN = {literal}")))

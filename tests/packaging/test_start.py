@@ -178,7 +178,10 @@ def _survives_failed_updates(zoe):
 
 def _updates(zoe):
     zoe.pkn("down; pkn up --listen 127.0.0.2:0")
-    with zoe.with_changed("pyproject.toml", "^version = .*", 'version = "99.0.0"'):
+    with (
+        zoe.with_changed("pyproject.toml", "^version = .*", 'version = "99.0.0"'),
+        zoe.with_changed("cli/pkn_cli/release.py", "^RELEASE = .*", 'RELEASE = "99.0.0"'),
+    ):
         assert re.search(r"pkn is updated from \S+ to 99\.0\.0", zoe.types(LINE))
     assert "aero" in zoe.sees()[1]
     status = json.loads(zoe.pkn("status --json"))

@@ -183,7 +183,7 @@ def test_a_followed_folder_is_published_and_a_retraction_erases(anna: Node, tmp_
     wait_for("the new file", lambda: anna.titles("albatross") == ["Albatross"])
     anna.pkn("unfollow", str(tmp_path))
     assert anna.files_with(b"albatross wings")
-    anna.pkn("retract", anna.query("albatross")[0]["id"], "--erase", "--yes")
+    anna.pkn("erase", anna.query("albatross")[0]["id"], "--yes")
     wait_for("the erasure", lambda: not anna.files_with(b"albatross"))
 
 

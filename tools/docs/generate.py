@@ -35,27 +35,6 @@ Before it, `pkn watch` may print `{"missed": N}` there, and `pkn news --follow` 
 marks as seen, as `{"news": …}`.
 """
 
-_EARLIER = """## Earlier spellings
-
-These keep working without a warning. Their options have the same names in the new command.
-
-| Earlier | With the options | Now |
-|---|---|---|
-| `pkn edit --folder`, `--before`, `--after`, `--first`; a folder's `--title` | `--team` | `pkn move` |
-| `pkn edit --to` | `--team`, `--kind`, `--keep`, `--others`, `--signatures`, `--yes` | `pkn move --to` |
-| `pkn retract --trash` | | `pkn trash add` |
-| `pkn list --trash` | | `pkn trash list` |
-| `pkn retract --undo` | | `pkn trash restore` |
-| `pkn retract --erase` | `--others` | `pkn erase` |
-| `pkn retract --words` | `--team`, `--inside-words`, `--sections` | `pkn erase --words` |
-| `pkn comment --please-read` | `--by`, `--person`, `--again` | `pkn signoff request` |
-| `pkn comment --read` | | `pkn signoff sign` |
-| `pkn comment --approve` | | `pkn signoff approve` |
-| `pkn comment --remind` | `--person`, `--request`, `--share` | `pkn signoff remind` |
-| `pkn comment --end-request` | `--request` | `pkn signoff end` |
-| `pkn history --signed` | `--request` | `pkn signoff list` |
-"""
-
 
 def main() -> int:
     status: int = runpy.run_path(str(Path(__file__).with_name("reference.py")))["main"]()
@@ -100,7 +79,6 @@ def _parts() -> Iterator[str]:
     yield "## Other names\n"
     others = [f"`pkn {alias}` is `pkn {name}`" for alias, name in {**ALIASES, **HABITUAL_NAMES}.items()]
     yield "; ".join(others) + ".\n"
-    yield _EARLIER
 
 
 def _daemon() -> Iterator[str]:

@@ -1,7 +1,4 @@
-"""Refuse names that say nothing, and forms that people or Python misread: `python -m tools.names.check`.
-
-Released names are exempt.
-"""
+"""Refuse names that say nothing, and forms that people or Python misread: `python -m tools.names.check`."""
 
 from __future__ import annotations
 
@@ -15,7 +12,6 @@ from tools.names.scopes import Function, find_mentions
 from tools.names.sources import SOURCE_FOLDERS, Source
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASED = ROOT / "tests" / "packaging" / "released"
 PLACEHOLDER = "one"
 # A field with such a name may be a stored key, so these are refused only for local variables.
 PARTICIPLES = {"held", "made", "said", "told"}
@@ -30,23 +26,12 @@ PATTERN_PART = re.compile(
 )
 
 
-def released_names() -> dict[str, set[str]]:
-    """Return the words of the releases' listings, by module."""
-    names: dict[str, set[str]] = {}
-    for listing in RELEASED.glob("*.txt"):
-        for section in re.split(r"^# ", listing.read_text("utf-8"), flags=re.MULTILINE):
-            module, _, entries = section.partition("\n")
-            names.setdefault(module, set()).update(re.findall(r"\w+", entries))
-    return names
-
-
-def find_problems(source: Source, released: set[str]) -> Iterator[str]:
+def find_problems(source: Source) -> Iterator[str]:
     """Yield a line for each place where a file defines a refused name or uses a refused form."""
     tree = ast.parse(source.text)
     for node, name, is_local in _definitions(tree):
         advice = _advice_for(name, is_local=is_local)
-        is_released = name in released and not is_local
-        if advice and not is_released:
+        if advice:
             yield f'{source.path}:{getattr(node, "lineno", 1)}: "{name}" {advice}'
     for line in _find_nested_conditionals(tree):
         yield f"{source.path}:{line}: conditional expressions are nested: use if statements, or name a step"
@@ -114,12 +99,11 @@ def _advice_for(name: str, *, is_local: bool) -> str | None:
 
 
 def main() -> int:
-    released = released_names()
     status = 0
     for folder in SOURCE_FOLDERS:
         for path in sorted((ROOT / folder).rglob("*.py")):
             source = Source(path.relative_to(ROOT).as_posix(), path.read_text("utf-8"))
-            for problem in find_problems(source, released.get(source.module, set())):
+            for problem in find_problems(source):
                 print(problem, file=sys.stderr)
                 status = 1
     return status

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from functools import wraps
-from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +21,7 @@ from pkn_cli.assistants.replies import WEB_IS_OFF_KEY
 from pkn_cli.assistants.writing import WritingTools
 from pkn_cli.client import JsonObject
 from pkn_cli.output.command_hints import typed
+from pkn_cli.release import RELEASE
 from pkn_client import Error, NotRunning
 from pkn_client.calls import Caller
 
@@ -41,7 +41,7 @@ _WRITES = ToolAnnotations(read_only_hint=False, destructive_hint=False, open_wor
 
 def create_server(client: Caller, permissions: Permissions, home: Path) -> MCPServer:
     """Create the MCP server for one daemon. An assistant sees each tool's name, parameters and docstring."""
-    server = _StrictServer("pkn", instructions=_INSTRUCTIONS, version=version("pknd"))
+    server = _StrictServer("pkn", instructions=_INSTRUCTIONS, version=RELEASE)
 
     def add(hints: ToolAnnotations, *tools: Callable[..., JsonObject]) -> None:
         for tool in tools:

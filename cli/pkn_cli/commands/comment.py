@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from pkn_cli import options
 from pkn_cli.command import command
-from pkn_cli.commands.signoff import comment_options, run_comment_options
 from pkn_cli.commenting import onward_option, tell_author_option, write_comment, write_mark, write_solution
 from pkn_cli.context import App
 from pkn_cli.enclosing import introduce
@@ -56,7 +53,6 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
     help="Offer to connect with the person behind a passed-on question or answer, or accept the offer ITEM.",
 )
 @options.yes("Connect without asking.")
-@comment_options
 def comment(
     app: App,
     item: str,
@@ -74,7 +70,6 @@ def comment(
     tell_author: bool | None,
     introduces: bool,
     yes: bool,
-    **sign_off_options: Any,
 ) -> None:
     """Comment on an item, or reply to a comment.
 
@@ -102,8 +97,6 @@ def comment(
         raise click.UsageError("--keep needs --solved")
     if tell_author and (resolve or reopen or solved or introduces):
         raise click.UsageError(f"--tell-author and --{given_flag_names[0]} cannot be used together")
-    if run_comment_options(item, text, sign_off_options, has_other_marks=bool(given_flag_names or reply_to)):
-        return
     if introduces:
         if onward is False:
             raise click.UsageError("--introduce and --no-onward cannot be used together")

@@ -16,7 +16,6 @@ from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.amounts import ago, count, describe_absence
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import print_invitation
-from pkn_cli.output.piped import this_computer
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
@@ -120,7 +119,7 @@ def _describe_state(machine: OwnDevice) -> str:
     if machine.removed is not None:
         return f"removed {ago(machine.removed)}"
     if machine.this:
-        return this_computer()
+        return "this computer"
     if machine.connected:
         return "connected"
     if machine.must_upgrade:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.deliveries import note_undelivered
+from pkn_cli.release import Accepted
 from pkn_cli.starting import is_main_of_container, stop_daemon
 from pkn_protocol.control.codec import to_json
 
@@ -18,7 +19,8 @@ def down(app: App) -> None:
     """
     if is_main_of_container(app):
         app.warn("the container ends with pknd, and so does this command")
-    stopping = stop_daemon(app)
+    with app.client.accepting(Accepted.ANY_RELEASE):
+        stopping = stop_daemon(app)
     pid, undelivered = (None, ()) if stopping is None else (stopping.pid, stopping.undelivered)
     warnings = stopping.warnings if stopping else ()
     if app.json:

@@ -12,16 +12,6 @@ from pkn_cli.context import App
 from pkn_cli.retracting import delete_items, selection_options
 from pkn_protocol.control.work import RetractRequest
 
-erase_options = options.combined(
-    click.option("--others", is_flag=True, help="With --yes, as an admin: erase other people's work too."),
-    click.option(
-        "--words", metavar="TEXT|-", help="As an admin, erase these words wherever the team has them."
-    ),
-    options.team("The team for --words."),
-    click.option("--inside-words", is_flag=True, help="With --words: erase letters inside longer words too."),
-    click.option("--sections", is_flag=True, help="With --words and --yes: erase in your sections too."),
-)
-
 
 @command(
     "erase",
@@ -33,7 +23,11 @@ erase_options = options.combined(
     ],
 )
 @selection_options
-@erase_options
+@click.option("--others", is_flag=True, help="With --yes, as an admin: erase other people's work too.")
+@click.option("--words", metavar="TEXT|-", help="As an admin, erase these words wherever the team has them.")
+@options.team("The team for --words.")
+@click.option("--inside-words", is_flag=True, help="With --words: erase letters inside longer words too.")
+@click.option("--sections", is_flag=True, help="With --words and --yes: erase in your sections too.")
 @options.yes()
 def erase(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -> None:
     """Erase a team's items, versions or words for good.

@@ -15,13 +15,11 @@ from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref, name_of, version_ref
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.sign_offs import print_sign_off_record
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, terminal_width
 from pkn_protocol.control.items import HISTORY, ITEM, MAX_PAGES, PAGE_LENGTH, HistoryOptions, ShowOptions
 from pkn_protocol.control.pages import DROP_HISTORY, PLAN_DROP
 from pkn_protocol.control.references import VERSION_MARK
-from pkn_protocol.control.sign_offs import RECORD, RequestChoice
 
 _LABEL_BY_HIDING_REASON = {
     "stranger": "hidden: by a stranger",
@@ -40,13 +38,9 @@ _LABEL_BY_HIDING_REASON = {
 @click.option(
     "--page", type=click.IntRange(0, MAX_PAGES), metavar="N", help="List the Nth 50 versions; 0 lists all."
 )
-@click.option("--signed", is_flag=True, hidden=True)
-@click.option("--request", hidden=True)
 @click.option("--drop-old", is_flag=True, help="Delete your old versions, here and for all readers.")
 @options.yes("Do not ask before dropping.")
-def history(
-    app: App, item: str, page: int | None, signed: bool, request: str | None, drop_old: bool, yes: bool
-) -> None:
+def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) -> None:
     """List the versions of an item.
 
     ITEM@3 means version 3 in pkn show, get, diff and edit. So does its reference in the first column. The
@@ -58,16 +52,10 @@ def history(
     All readers of an item can read its old versions, until you drop them. That cannot be undone. The current
     text, links, comments and other people's versions stay.
     """
-    if not drop_old:
-        app.client.allow_far_titles()
-    if signed or request:
-        if drop_old:
-            raise click.UsageError("--signed and --drop-old cannot be used together")
-        print_sign_off_record(app, app.call_for_result(RECORD.of(item), RequestChoice(request)))
-        return
     if drop_old:
         _drop_old_versions(app, item, ask=not yes and can_ask())
         return
+    app.client.allow_far_titles()
     if page is None:
         page = int(terminal_width() is not None and not app.json)
     listing = app.call_for_result(HISTORY.of(item), HistoryOptions(page))

@@ -22,7 +22,7 @@ from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.rare_hints import claim_notice
 from pkn_cli.output.references import person_name
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.tables import print_table, team_column_header
+from pkn_cli.output.tables import print_table
 from pkn_cli.trust_preview import offer_to_make_private
 from pkn_protocol.control.circles import CIRCLES
 from pkn_protocol.control.errors import ErrorCode
@@ -188,10 +188,7 @@ def list_invitations(app: App) -> None:
 
 def _describe_invitee(invitation: Invitation) -> str:
     if invitation.circle is not None:
-        return (
-            f"{'readers of ' if invitation.reader else ''}the {team_column_header()} "
-            f"{sanitized(invitation.circle)}"
-        )
+        return f"{'readers of ' if invitation.reader else ''}the team {sanitized(invitation.circle)}"
     return (
         "a device of yours"
         if invitation.kind == "device"

@@ -26,25 +26,6 @@ from pkn_protocol.control.collections import MOVE, MoveRequest, MoveSummary
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 
-move_options = options.combined(
-    click.option("--folder", metavar="PATH", help="The same as PATH."),
-    click.option("--before", metavar="ITEM|FOLDER/", help="Put it before this item or folder in the tree."),
-    click.option("--after", metavar="ITEM|FOLDER/", help="Put it after this item or folder in the tree."),
-    click.option("--first", is_flag=True, help="Put it first in its folder, after the front page."),
-    options.team("The team that has FOLDER/; without it, your own tree."),
-    options.audience("New readers of your own item or folder, or another team if you are an admin."),
-    click.option("--keep", is_flag=True, help="With --to: share a copy; the item keeps its readers."),
-    click.option(
-        "--others", is_flag=True, help="With --to, as an admin: erase others' work in the old team."
-    ),
-    click.option(
-        "--signatures",
-        is_flag=True,
-        help="With --to a section: show signatures and comments to new readers too.",
-    ),
-    options.yes("With --to: do it without asking, also for more readers."),
-)
-
 
 @command(
     "move",
@@ -64,7 +45,18 @@ move_options = options.combined(
 @click.argument("item", metavar="ITEM|FOLDER/")
 @click.argument("path", required=False)
 @click.option("--title", metavar="T", help="Show FOLDER/ under this title; an empty one removes it.")
-@move_options
+@click.option("--folder", metavar="PATH", help="The same as PATH.")
+@click.option("--before", metavar="ITEM|FOLDER/", help="Put it before this item or folder in the tree.")
+@click.option("--after", metavar="ITEM|FOLDER/", help="Put it after this item or folder in the tree.")
+@click.option("--first", is_flag=True, help="Put it first in its folder, after the front page.")
+@options.team("The team that has FOLDER/; without it, your own tree.")
+@options.audience("New readers of your own item or folder, or another team if you are an admin.")
+@click.option("--keep", is_flag=True, help="With --to: share a copy; the item keeps its readers.")
+@click.option("--others", is_flag=True, help="With --to, as an admin: erase others' work in the old team.")
+@click.option(
+    "--signatures", is_flag=True, help="With --to a section: show signatures and comments to new readers too."
+)
+@options.yes("With --to: do it without asking, also for more readers.")
 @click.option("--kind", type=click.Choice(options.KINDS), help="With --to: its new kind, such as page.")
 def move(app: App, item: str, path: str | None, folder: str | None, **option_values: Any) -> None:
     """Move an item or folder, or change who can read it.
@@ -84,10 +76,10 @@ def move(app: App, item: str, path: str | None, folder: str | None, **option_val
         raise click.UsageError("give only one of PATH and --folder")
     if option_values["title"] is not None and not item.endswith("/"):
         raise click.UsageError(f"--title needs a folder; {typed('edit ITEM --title TITLE')} renames an item")
-    move_item(app, item, folder=folder if path is None else path, **option_values)
+    _move_item(app, item, folder=folder if path is None else path, **option_values)
 
 
-def move_item(
+def _move_item(
     app: App,
     item: str,
     *,
@@ -97,7 +89,7 @@ def move_item(
     yes: bool,
     **option_values: Any,
 ) -> None:
-    """Move an item or folder within its tree, or change its readers, as the `move_options` specify.
+    """Move an item or folder within its tree, or change its readers.
 
     The options can also set a folder's title. When an item gets new readers, they can also change its kind.
     """

@@ -22,6 +22,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.release import OtherRelease
 from pkn_cli.sharing_review import print_sharing_paused
 from pkn_cli.starting import refuse_in_container, start_daemon, stop_daemon
 from pkn_protocol.control.status import STATUS
@@ -120,6 +121,8 @@ def _is_refusing_writes(app: App) -> bool:
         return bool(app.client.json(STATUS).get("damaged"))
     except NotRunning:
         return False
+    except OtherRelease:
+        raise
     except Failure as failure:
         return failure.code == "store-damaged"
 

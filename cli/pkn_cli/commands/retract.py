@@ -4,12 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-import click
-
 from pkn_cli import options
 from pkn_cli.command import command
-from pkn_cli.commands.erase import erase_options
-from pkn_cli.commands.trash import restore_items
 from pkn_cli.context import App
 from pkn_cli.retracting import delete_items, selection_options
 from pkn_protocol.control.work import RetractRequest
@@ -26,13 +22,8 @@ from pkn_protocol.control.work import RetractRequest
     ],
 )
 @selection_options
-@options.hidden(
-    erase_options, *(click.option(flag, is_flag=True) for flag in ("--trash", "--undo", "--erase"))
-)
 @options.yes()
-def retract(
-    app: App, what: tuple[str, ...], trash: bool, undo: bool, erase: bool, yes: bool, **request_fields: Any
-) -> None:
+def retract(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -> None:
     """Delete your own items and comments.
 
     An item that you alone wrote is deleted with all its versions, here and at every honest peer that hears of
@@ -47,13 +38,4 @@ def retract(
     Your page in a team that others wrote on goes into the trash instead. Of another person's page, only your
     own versions are taken back. See also pkn trash and pkn erase.
     """
-    if trash + undo + erase > 1:
-        raise click.UsageError("use only one of --trash, --undo and --erase")
-    if not undo:
-        delete_items(
-            app, what, RetractRequest(archive=not (erase or trash), trash=trash, **request_fields), yes=yes
-        )
-    elif not what or any(value for name, value in request_fields.items() if name != "last_import"):
-        raise click.UsageError("--undo takes items, and no other option")
-    else:
-        restore_items(app, what)
+    delete_items(app, what, RetractRequest(archive=True, **request_fields), yes=yes)

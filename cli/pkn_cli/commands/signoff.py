@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 import click
 
-from pkn_cli import options
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
@@ -20,15 +16,8 @@ from pkn_cli.text_input import text_from_arguments
 from pkn_protocol.control import sign_offs
 
 _OUTPUT_HELP = "a reference, the item's title, and what was done."
-_due_date_option = click.option("--by", metavar="YYYY-MM-DD", help="Ask them to read it by this day.")
 _people_option = click.option(
     "--person", "people", multiple=True, metavar="NAME", help="Only this member; repeatable."
-)
-_ask_again_option = click.option(
-    "--again", is_flag=True, help="Ask those who have signed the same text, too."
-)
-_share_option = click.option(
-    "--share", is_flag=True, help="Give the present text to newer members who lack it."
 )
 _request_option = click.option("--request", metavar="REF", help="This request instead of the newest.")
 
@@ -45,7 +34,9 @@ def signoff() -> None:
 @signoff.command("request", prints=_OUTPUT_HELP, examples=["pkn signoff request Safety --by 2027-03-19"])
 @click.argument("item")
 @click.argument("text", nargs=-1)
-@options.combined(_due_date_option, _people_option, _ask_again_option)
+@click.option("--by", metavar="YYYY-MM-DD", help="Ask them to read it by this day.")
+@_people_option
+@click.option("--again", is_flag=True, help="Ask those who have signed the same text, too.")
 def ask(
     app: App, item: str, text: tuple[str, ...], by: str | None, people: tuple[str, ...], again: bool
 ) -> None:
@@ -84,7 +75,9 @@ def approve(app: App, item: str) -> None:
 
 @signoff.command("remind", prints=_OUTPUT_HELP, examples=["pkn signoff remind Safety"])
 @click.argument("item")
-@options.combined(_people_option, _request_option, _share_option)
+@_people_option
+@_request_option
+@click.option("--share", is_flag=True, help="Give the present text to newer members who lack it.")
 def remind(app: App, item: str, people: tuple[str, ...], request: str | None, share: bool) -> None:
     """Remind those who have not signed."""
     sign_off = app.call_for_result(sign_offs.REMIND.of(item), sign_offs.RemindRequest(request, people, share))
@@ -152,59 +145,3 @@ def _print_outcome(app: App, sign_off: sign_offs.SignOffWritten, outcome: str) -
         app.note(f"pkn: {warning}")
     if sign_off.shut_out:
         app.note(sharing_advice(sign_off.item))
-
-
-_SUBCOMMAND_BY_ACTION_FLAG = {
-    "read": (sign, ()),
-    "approve": (approve, ()),
-    "please-read": (ask, ("by", "person", "again")),
-    "remind": (remind, ("person", "request", "share")),
-    "end-request": (end, ("request",)),
-}
-"""Old sign-off flags of `pkn comment`, which must keep working because they were released.
-
-Each flag maps to the subcommand of `pkn signoff` that replaces it, and to the options that it accepts.
-"""
-comment_options = options.hidden(
-    *(click.option(f"--{act}", is_flag=True) for act in _SUBCOMMAND_BY_ACTION_FLAG),
-    _due_date_option,
-    _people_option,
-    _ask_again_option,
-    _share_option,
-    _request_option,
-)
-
-
-def run_comment_options(
-    item: str, text: tuple[str, ...], option_values: Mapping[str, Any], *, has_other_marks: bool
-) -> bool:
-    """Run the subcommand of `pkn signoff` that an old flag of `pkn comment` stands for.
-
-    Return False if the user gave no such flag.
-    """
-    used_flags = [
-        name.replace("_", "-").replace("people", "person") for name, value in option_values.items() if value
-    ]
-    if not used_flags:
-        return False
-    action = next((flag for flag in used_flags if flag in _SUBCOMMAND_BY_ACTION_FLAG), None)
-    if action is None:
-        fitting_actions = " or ".join(
-            f"--{action_flag}"
-            for action_flag, (_, flags) in _SUBCOMMAND_BY_ACTION_FLAG.items()
-            if used_flags[0] in flags
-        )
-        raise click.UsageError(f"--{used_flags[0]} needs {fitting_actions}")
-    if conflicting_flag := next(
-        (flag for flag in used_flags if flag not in (action, *_SUBCOMMAND_BY_ACTION_FLAG[action][1])), None
-    ):
-        raise click.UsageError(f"--{action} and --{conflicting_flag} cannot be used together")
-    if has_other_marks or (text and action != "please-read"):
-        raise click.UsageError(
-            f"--{action} is no comment, and takes {'no other mark' if has_other_marks else 'no TEXT'}"
-        )
-    subcommand = _SUBCOMMAND_BY_ACTION_FLAG[action][0]
-    values = {**option_values, "item": item, "text": text}
-    arguments = {param.name: values[param.name] for param in subcommand.params if param.name in values}
-    click.get_current_context().invoke(subcommand, **arguments)
-    return True

@@ -116,10 +116,8 @@ def _list_notes(result: Experts) -> list[str]:
     return notes
 
 
-def _describe_query(names: Sequence[str] | None) -> str:
-    """Say whom a search would ask. An older daemon does not tell."""
-    if names is None:
-        return f"{typed('query')} may ask them"
+def _describe_query(names: Sequence[str]) -> str:
+    """Say whom a search would ask."""
     return f"{typed('query')} would ask {summarise_names(names, _MAX_NAMES) or 'none either'}"
 
 

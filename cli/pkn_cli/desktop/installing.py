@@ -13,6 +13,7 @@ from contextlib import suppress
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.last_start import last_options
+from pkn_cli.release import Accepted
 from pkn_cli.service.manager import daemon_command, errors_file, installed_service, system_unit_of
 from pkn_cli.service.ownership import can_take_over, renew_unit_command, take_over_command
 from pkn_cli.starting import restart_system_unit, stop_daemon_when_ready
@@ -36,8 +37,9 @@ def options(app: App) -> None:
 
 
 def stop(app: App) -> None:
-    """Stop the daemon, also one that is still starting."""
-    stop_daemon_when_ready(app)
+    """Stop the daemon, also one that is still starting. A newer one is refused."""
+    with app.client.accepting(Accepted.NOT_NEWER):
+        stop_daemon_when_ready(app)
 
 
 def hand_over(app: App) -> None:
@@ -56,7 +58,8 @@ def hand_over(app: App) -> None:
 
 def remove(app: App) -> None:
     """Stop the daemon, and remove the icon and the start at login. The home stays."""
-    stop(app)
+    with app.client.accepting(Accepted.ANY_RELEASE):
+        stop_daemon_when_ready(app)
     system.icon().remove()
     if service := installed_service(app.home):
         service.remove()

@@ -15,6 +15,7 @@ from pkn_cli.context import App
 from pkn_cli.desktop.tab import Tab, View
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import read_invitation_file
+from pkn_cli.release import Accepted
 from pkn_cli.starting import START_TIMEOUT_SECONDS, ensure_daemon
 from pkn_protocol.control.invitations import OPEN_INVITATION, OfferRequest
 from pkn_protocol.control.status import OPEN_BROWSER
@@ -67,9 +68,11 @@ def _start_daemon_for_tab(app: App, file: Path | None, tab: Tab) -> str | View:
 
     try:
         ensure_daemon(app, [], show_progress)
-        if invitation is None:
-            return app.client.call(OPEN_BROWSER).url or ""
-        return app.client.call(OPEN_INVITATION, OfferRequest(invitation)).url or ""
+        # The page is the daemon's own, so it works whatever the daemon's release.
+        with app.client.accepting(Accepted.ANY_RELEASE):
+            if invitation is None:
+                return app.client.call(OPEN_BROWSER).url or ""
+            return app.client.call(OPEN_INVITATION, OfferRequest(invitation)).url or ""
     except Exception as error:  # A traceback would reach nobody.
         files_hint = f"A text editor opens the settings (config.toml) and the log (pknd.log) in {app.home}"
         return View("pkn did not start.", describe_error(error), _FAILURE_ADVICE, files_hint)

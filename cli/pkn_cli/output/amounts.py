@@ -5,8 +5,6 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from pkn_cli.output.piped import wording
-from pkn_cli.output.terminal import is_piped
 from pkn_protocol.amounts import count as count
 from pkn_protocol.amounts import size as size
 
@@ -42,11 +40,11 @@ def format_age(time_ms: int, now_ms: int | None = None) -> str:
 
 
 def ago(time_ms: int) -> str:
-    """Format a timestamp relative to now: `just now`, `3 days ago` or `in 3 hours`. A pipe gets `3 d ago`."""
+    """Format a timestamp relative to now: `just now`, `3 days ago` or `in 3 hours`."""
     seconds = _seconds_since(time_ms)
     if _is_just_now(seconds):
         return "just now"
-    duration = format_duration(abs(seconds)) if is_piped() else spell_duration(abs(seconds))
+    duration = spell_duration(abs(seconds))
     return f"{duration} ago" if seconds >= 0 else f"in {duration}"
 
 
@@ -61,7 +59,7 @@ def _seconds_since(time_ms: int, now_ms: int | None = None) -> float:
 
 
 def _is_just_now(seconds: float) -> bool:
-    return 0 <= seconds < _JUST_NOW_SECONDS and not is_piped()
+    return 0 <= seconds < _JUST_NOW_SECONDS
 
 
 def format_time(time_ms: int) -> str:
@@ -91,4 +89,4 @@ def format_fetch_progress(fetching: Fetching | None) -> str:
     """Format the progress of fetching as `1,200 of 10,000 changes`; empty if nothing is missing."""
     if fetching is None:
         return ""
-    return f"{fetching.come:,} of {count(fetching.known, wording('change'))}"
+    return f"{fetching.come:,} of {count(fetching.known, 'change')}"

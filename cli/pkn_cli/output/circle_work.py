@@ -10,7 +10,6 @@ from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
-from pkn_cli.output.piped import this_computer, wording
 from pkn_cli.output.references import item_ref, worded
 from pkn_cli.output.terminal import clip, prose_width
 from pkn_protocol.control.circle_work import CircleWork
@@ -19,7 +18,7 @@ from pkn_protocol.naming import PersonName
 
 def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
     for heading, contributions, total in (
-        (wording("On one computer only"), work.single, work.single_total),
+        ("On one computer only", work.single, work.single_total),
         ("No member is known to have", work.lost, work.lost_total),
         ("Late changes by former members or readers, without effect", work.withheld, work.withheld_total),
     ):
@@ -38,6 +37,6 @@ def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
         yield "These changes may have erased words, so their own titles are hidden."
         yield "If you accept them, erase the words again."
     if work.missing_texts:
-        yield f"Not on {this_computer()} yet: {count(work.missing_texts, 'text')}"
+        yield f"Not on this computer yet: {count(work.missing_texts, 'text')}"
     if work.cut:
         yield "Older items are missing here, because the team does not fit into max_disk"

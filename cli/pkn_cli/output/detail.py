@@ -14,7 +14,6 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.conflicts import conflict_lines
 from pkn_cli.output.diffs import suggestion_lines
 from pkn_cli.output.items import describe_verdict, title_of, writers_of
-from pkn_cli.output.piped import this_computer, wording
 from pkn_cli.output.readership import describe_readership
 from pkn_cli.output.references import (
     distance_label,
@@ -147,11 +146,11 @@ def _describe_origin(item: ItemDetail) -> str:
     is_own = item.trust is Trust.SELF
     shows_key = is_piped() and item.author_claimed and not is_own
     relation = "" if is_own else relationship_labels(item)[0]
-    readers = sanitized(item.audience) if is_piped() else readers_label(item)
+    readers = readers_label(item)
     parts = [
         shown_version_ref(item) if is_piped() else "",
         writers_of(item) + (f", {key_ref(item.author)}" if shows_key else ""),
-        "" if relation == readers_label(item) else relation,
+        "" if relation == readers else relation,
         ago(item.time) if item.dated is None else format_date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
         "" if item.kind == Kind.NOTE else sanitized(item.kind),
@@ -261,13 +260,12 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
         for share in item.shares
     ]
     yield from _build_multiline_field("shared by", shares, show_all)
-    source_field = wording("copy of")
     if item.cut_from is not None:
-        yield from _build_multiline_field(source_field, [_format_reference(item.cut_from)], show_all)
+        yield from _build_multiline_field("copy of", [_format_reference(item.cut_from)], show_all)
     elif item.speaker is None:
-        yield source_field, item_ref(item.derived_from) if item.derived_from else ""
+        yield "copy of", item_ref(item.derived_from) if item.derived_from else ""
     yield from _build_multiline_field(
-        wording("copy or excerpt"),
+        "copy or excerpt",
         [_format_reference(cutting) for cutting in item.cuttings],
         show_all,
     )
@@ -277,7 +275,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
         show_all,
     )
     yield from _build_multiline_field(
-        wording("attached"), [_format_reference(annex) for annex in item.annexes], show_all
+        "attached", [_format_reference(annex) for annex in item.annexes], show_all
     )
     # Each item once.
     listed_ids = {cutting.id for cutting in item.cuttings}
@@ -289,7 +287,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
     listed |= {(cutting.title, cutting.author) for cutting in item.cuttings}
     similar = [related for related in item.related if (related.title, related.author) not in listed]
     yield from _build_multiline_field(
-        wording("similar"), [_format_reference(related) for related in similar], show_all
+        "similar", [_format_reference(related) for related in similar], show_all
     )
 
 
@@ -316,10 +314,9 @@ def _record_fields(item: ItemDetail) -> Iterator[Field]:
 def _describe_content_location(item: ItemDetail) -> str:
     """Say whether the content is on this computer, or how many peers have it."""
     if item.have_payload:
-        return f"on {this_computer()}"
-    holder = wording("other computer")
-    holding_peers_text = count(len(item.sources), holder) if item.sources else f"no known {holder}"
-    return f"not on {this_computer()}, held by {holding_peers_text}"
+        return "on this computer"
+    holding_peers_text = count(len(item.sources), "other computer") if item.sources else "no known computer"
+    return f"not on this computer, held by {holding_peers_text}"
 
 
 def _format_ratings(item: ItemDetail, show_all: bool) -> str:

@@ -13,7 +13,6 @@ import click
 from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.items import age_of, describe_verdict, ref_of, title_of, writers_of
 from pkn_cli.output.passages import INDENT, passage_on_one_line, passage_rows
-from pkn_cli.output.piped import wording
 from pkn_cli.output.references import item_ref, relationship_labels, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import (
@@ -149,8 +148,8 @@ def _list_hit_details(hit: Hit) -> list[str]:
     if hit.sent:
         parts.append("sent with an answer")
     if hit.doubted:
-        parts.append(wording("author has sent false summaries"))
-    parts.append(age_of(hit) if is_piped() or hit.dated is not None else ago(hit.time))
+        parts.append("author has sent false summaries")
+    parts.append(age_of(hit) if hit.dated is not None else ago(hit.time))
     parts.extend(map(describe_verdict, hit.verdicts[:1]))
     if hit.by_meaning:
         parts.append("found by meaning")
@@ -163,8 +162,7 @@ def _list_hit_details(hit: Hit) -> list[str]:
     elif hit.folder != "/":
         parts.append(sanitized(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
-        absence = "{size}, not downloaded" if hit.kind == "file" else "preview only"
-        parts.append(wording(absence, size=size(hit.size)))
+        parts.append(f"{size(hit.size)}, not downloaded" if hit.kind == "file" else "preview only")
     parts.extend(f"#{sanitized(tag)}" for tag in hit.tags)
     return parts
 
@@ -175,9 +173,7 @@ def _describe_duplicates_of_hit(variants: Sequence[Variant]) -> str:
     They are counted by kind, such as exact copies and cuttings (items made from a part of another item).
     """
     counts = Counter(sanitized(variant.likeness) for variant in variants)
-    names = {"same": ("copy", "copies")}
-    if not is_piped():
-        names["cutting"] = ("copy or excerpt", "copies or excerpts")
+    names = {"same": ("copy", "copies"), "cutting": ("copy or excerpt", "copies or excerpts")}
     parts = [
         f"{number} {names.get(name, (name, name + 's'))[number != 1]}" for name, number in counts.items()
     ]

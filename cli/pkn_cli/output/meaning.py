@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sys
 import time
-from contextlib import suppress
 
-from pkn_cli.context import App
+from contextlib import suppress
 from pkn_cli.failures import Failure
+from pkn_cli.context import App
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
@@ -42,7 +42,7 @@ def _take_offer(app: App, request: ModelOfferRequest) -> str:
     """Return the command that accepts an offer which is due. A script must not use up the one offer."""
     if app.json or not is_terminal(sys.stderr):
         return ""
-    # An older daemon has no such route, or offers the model only for a question.
+    # The daemon writes down that it made the offer. A search must also work while it cannot write.
     with suppress(Failure):
         offer = app.client.call(OFFER_MODEL, request)
         if offer.due:

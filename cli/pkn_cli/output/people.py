@@ -7,12 +7,10 @@ from collections.abc import Sequence
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, count, describe_absence
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.piped import wording
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_argument, person_name
 from pkn_cli.output.relationships import describe_their_trust
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
-from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.discovering import Expert
 from pkn_protocol.control.people import Peer, PeerState, Person, Ties, Trust
 from pkn_protocol.tie_words import describe_ties
@@ -20,7 +18,7 @@ from pkn_protocol.tie_words import describe_ties
 
 def print_person(person: Person, *, show_key: bool = True) -> None:
     """Print everything known about a person, including the fingerprint; `show_key` adds the id."""
-    computers = count(person.devices, wording("computer"))
+    computers = count(person.devices, "computer")
     print_fields(
         [
             ("you call them", sanitized(person.petname or "")),
@@ -28,7 +26,7 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
             ("name", sanitized(person.name or "") if person.trust is Trust.SELF else ""),
             ("id", sanitized(person.id) if show_key else ""),
             ("fingerprint", sanitized(person.fingerprint)),
-            (wording("relation"), trust_line(person)),
+            ("relation", trust_line(person)),
             ("trusted you", describe_their_trust(person)),
             (
                 "here",
@@ -51,10 +49,9 @@ def note_ties(app: App, person: Person) -> None:
 
 
 def known_name(person: Person | Peer) -> str:
-    """Name a person. On a terminal, a colleague has the name that their team uses, as in results."""
-    member_name = None if is_piped() else person.member_name
+    """Name a person. A colleague has the name that their team uses, as in results."""
     distinct_name = person.distinct_name if isinstance(person, Person) else None
-    return person_name(person.petname or member_name, distinct_name or person.name)
+    return person_name(person.petname or person.member_name, distinct_name or person.name)
 
 
 def _self_given_name(person: Person) -> str:
@@ -70,7 +67,7 @@ def trust_line(person: Person) -> str:
     if person.untrusted:
         parts.append("not trusted by you")
     if person.doubted:
-        parts.append("summaries found false")
+        parts.append("has sent false summaries")
     if person.vouched:
         parts.append("you vouch for them")
     if person.vouched_by:
@@ -84,7 +81,7 @@ def relationship_label(person: Person | Peer | Expert) -> str:
     Examples: `you`, `friend`, `blocked`, `in team aero`, `formerly in aero`, `stranger`.
     """
     if person.trust is Trust.TRUSTED:
-        return wording("friend")
+        return "friend"
     is_unrelated_to_user = person.trust is Trust.NONE and not (person.circles or person.distance)
     if is_unrelated_to_user and person.former_circles:
         return f"formerly in {sanitized(', '.join(person.former_circles))}"
@@ -104,7 +101,7 @@ def advice_on_strangers(peers: Sequence[Peer]) -> str:
     strangers = {peer.author: peer for peer in online_stranger_peers if peer.author}
     if not strangers:
         return ""
-    advice = wording("strangers get only your public items; to add a friend")
+    advice = "strangers get only your public items; to add a friend"
     if len(strangers) > 1:
         return f"{len(strangers)} strangers are online; {advice}: {typed('trust PERSON')}"
     [(key, peer)] = strangers.items()

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.piped import wording
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.people import Peer
 from pkn_protocol.control.reach import Reachability
 
@@ -20,7 +18,7 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
         f"(at most {size(reach.most_relayed_bytes)})"
     )
     return [
-        (wording("from outside"), summary),
+        ("from outside", summary),
         # A problem of Tor has an alert of its own.
         ("Tor", sanitized(reach.tor.summary) if reach.tor and not reach.tor.advice else ""),
         ("would help", advice),
@@ -30,9 +28,7 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
 
 def describe_reach(reach: Reachability) -> tuple[str, str]:
     """Return how this computer can be reached, and what would help."""
-    if is_piped():
-        return sanitized(reach.summary), sanitized(reach.advice)
-    return sanitized(reach.plain_summary), sanitized(reach.plain_advice)
+    return sanitized(reach.summary), sanitized(reach.advice)
 
 
 def describe_connection(peer: Peer) -> str:

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.piped import this_computer
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.recognition import OFF, RecognitionState
@@ -28,7 +27,7 @@ def recognition_line(state: RecognitionState | None) -> str:
             f"now {sanitized(state.title)}" + ("" if state.percent is None else f" ({state.percent} %)")
         )
     if state.absent:
-        parts.append(f"{state.absent:,} not on {this_computer()} yet")
+        parts.append(f"{state.absent:,} not on this computer yet")
     return ", ".join(parts)
 
 

@@ -8,9 +8,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from pkn_cli.output.piped import released_audience, released_distance, released_membership, wording
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import is_piped
 from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
@@ -85,7 +83,7 @@ def person_ref(person: str, petname: str | None) -> str:
 
 def mark_claimed(name: str) -> str:
     # The first character still marks the name where a narrow column cuts off the rest.
-    return wording("“{name}” (unverified)", name=name)
+    return f"“{name}” (unverified)"
 
 
 def worded(person: PersonName) -> str:
@@ -111,32 +109,23 @@ def person_name(petname: str | None, name: str | None) -> str:
 def distance_label(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
     """Return a label for how close a person is to the user in the web of trust.
 
-    Examples: `you`, `friend`, `in team aero`, `stranger`. A pipe gets `distance 1` and `in aero`.
+    Examples: `you`, `friend`, `in team aero`, `stranger`.
     """
     if blocked:
         return "blocked"
     if circles and distance not in (0, 1):
-        return wording("in team {teams}", teams=sanitized(", ".join(circles)))
+        return f"in team {sanitized(', '.join(circles))}"
     if distance is None:
         return "stranger"
     if distance == 0:
         return "you"
-    if is_piped():
-        return released_distance(distance)
     return _DISTANCE_LABELS.get(distance, f"{distance} friends away")
 
 
 def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
-    """Return a label for how an item's author is related to the user, and a label for the item's audience.
-
-    For a colleague's item, a pipe gets the single label `in TEAM`.
-    """
+    """Return labels for how an item's author is related to the user, and for the item's audience."""
     if item.trust is Trust.NONE and item.distance == 1:
-        if not is_piped():
-            return _member_labels(item)
-        if item.audience == "me":
-            return [released_audience("me")]
-        return [released_membership(sanitized(item.audience), has_left=item.author_left)]
+        return _member_labels(item)
     is_blocked = item.trust is Trust.BLOCKED
     relation = "" if item.trust is Trust.SELF else distance_label(item.distance, blocked=is_blocked)
     go_between = name_go_between(item)
@@ -160,7 +149,7 @@ def audience_label(item: ItemSummary | ItemDetail) -> str | None:
     """Name an item's readers if they are a team or one person. Return None for any other audience."""
     if item.audience in ("public", "trusted", "private"):
         return None
-    return released_audience(sanitized(item.audience)) if is_piped() else readers_label(item)
+    return readers_label(item)
 
 
 def readers_label(item: ItemSummary | ItemDetail) -> str:

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 
 from pkn_cli.context import App
-from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, format_age
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import key_ref, worded
@@ -31,7 +29,7 @@ def describe_their_trust(person: Person | Peer) -> str:
 
 
 def describe_step(peer: Peer) -> str:
-    """Answer "Are you in step?". An older daemon does not say."""
+    """Answer "Are you in step?", if the daemon knows."""
     if peer.in_step is None:
         return ""
     if peer.in_step:
@@ -58,10 +56,8 @@ def advice_on_missing_trust(peers: Sequence[Peer]) -> str:
 
 def note_missing_trust(app: App) -> None:
     """Explain an empty search, if a friend has not trusted the user."""
-    # An older daemon has no such route.
-    with suppress(Failure):
-        if advice := advice_on_missing_trust(app.client.call(NETWORK).peers):
-            app.note(advice)
+    if advice := advice_on_missing_trust(app.client.call(NETWORK).peers):
+        app.note(advice)
 
 
 def is_awaiting_trust(peer: Peer) -> bool:

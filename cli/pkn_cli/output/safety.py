@@ -15,7 +15,7 @@ from pkn_protocol.control.status import Status
 
 
 def safety_fields(status: Status) -> list[tuple[str, str]]:
-    """List the state's parts with their names. An older daemon does not tell it."""
+    """List the state's parts with their names. A damaged database cannot tell them."""
     safety = status.safety
     if safety is None:
         return []

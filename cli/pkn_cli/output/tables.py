@@ -10,7 +10,6 @@ from collections.abc import Callable, Sequence
 import click
 
 from pkn_cli.line_numbers import MAX_LINES
-from pkn_cli.output.piped import wording
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_cli.output.wrapping import wrap
@@ -22,10 +21,6 @@ _READABLE_COLUMN_WIDTH = 24
 _MIN_COLUMN_WIDTH = 12
 _MIN_PROSE_WIDTH = 30
 _PROSE_INDENT = "    "
-
-
-def team_column_header() -> str:
-    return wording("team")
 
 
 def print_table(

@@ -11,7 +11,7 @@ import click
 from pkn_system import system
 
 SCREEN_WORDING_VARIABLE = "PKN_SCREEN_WORDING"
-"""The variable by which the demo has its commands use a terminal's words in a pipe too."""
+"""The variable by which the demo has its commands use a terminal's layout in a pipe too."""
 # Without a terminal nothing is cut, but prose is still wrapped.
 _DEFAULT_PROSE_COLUMNS = 100
 _MIN_COLUMNS = 40
@@ -26,7 +26,7 @@ def is_terminal(stream: TextIO) -> bool:
 
 
 def is_piped() -> bool:
-    """Tell whether stdout goes to a pipe or a file, where columns and fields keep their released form."""
+    """Tell whether stdout goes to a pipe or a file, which gets whole lists and technical fields."""
     return not is_terminal(sys.stdout) and not os.environ.get(SCREEN_WORDING_VARIABLE)
 
 

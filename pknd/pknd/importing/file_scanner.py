@@ -439,7 +439,7 @@ class FileScanner:
             saved_from=None
             if path in self._scan.team_files.by_path
             else self._saved_mails.get(path) or self._saved_files.audience_limit(db, parsed, source),
-            may_widen=bool(self._scan.may_widen),
+            may_widen=self._scan.may_widen,
             people=self._scan.people,
         )
         return self._interned_rules.setdefault(rules, rules)

@@ -126,9 +126,6 @@ class Importer:
                 raise DomainError(ErrorCode.BAD_REQUEST, f"the path {str(path)!r} is not absolute")
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._publisher.people, request.audience))
-            if request.widen is None and selection is None:
-                # Earlier clients ask the user themselves, and do not send the answer.
-                request = replace(request, widen=True)
         if request.choice is not None:
             request = replace(request, choice=find_audience(self.people, request.choice))
         for audience in () if request.dry_run else filter(is_reader_set, (request.audience, request.choice)):

@@ -173,7 +173,7 @@ class ImportScan:
     team_files: TeamFiles = field(default_factory=TeamFiles)
     keeps_audience: bool = False
     """If true, an item keeps its audience unless its file states one. See `SelectedFiles`."""
-    may_widen: bool | None = None
+    may_widen: bool = False
     choices: FolderChoices | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     content_cache: ContentCache = field(default_factory=ContentCache)
@@ -393,7 +393,7 @@ def begin_scan(
         people=people,
         named_paths=frozenset(paths),
         keeps_audience=keeps_audience,
-        may_widen=request.widen,
+        may_widen=bool(request.widen),
         choices=choices,
         converted=converted,
         parse_cache=parse_cache,

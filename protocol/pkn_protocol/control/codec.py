@@ -40,10 +40,7 @@ def to_json(shape: object, *, defaults: bool = True) -> dict[str, Json]:
 
 
 def request_to_json(request: object) -> dict[str, Json]:
-    """Convert a request to a JSON object, without the fields that have their default, at any depth.
-
-    An older daemon refuses keys that it does not know.
-    """
+    """Convert a request to a JSON object, without the fields that have their default, at any depth."""
     return {name: _encode_request_value(getattr(request, name)) for name in _changed_fields(request)}
 
 

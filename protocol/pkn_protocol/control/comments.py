@@ -194,5 +194,5 @@ class Comment:
         return self.text if self.words is None else self.words
 
 
-COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)
+COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment")
 DECLINE = Route("POST /v1/comments/{comment}/decline", NOTHING, Comment, "Decline a suggestion")

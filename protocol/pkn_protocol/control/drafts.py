@@ -49,4 +49,4 @@ class DraftList:
 
 
 DRAFTS = Route("GET /v1/drafts", NOTHING, DraftList, "List unpublished texts, newest first")
-DISCARD_DRAFT = Route("DELETE /v1/drafts/{draft}", NOTHING, Draft, "Discard a draft", strict=True)
+DISCARD_DRAFT = Route("DELETE /v1/drafts/{draft}", NOTHING, Draft, "Discard a draft")

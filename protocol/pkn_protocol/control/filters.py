@@ -76,7 +76,7 @@ _OPTION_NAMES = {
     "conditions": "filter",
 }
 _FILTER_BY_FIELD = {("ListFilter", "audience"): "circle"}
-"""The released fields whose names differ from their filters'."""
+"""The fields whose names differ from their filters'."""
 
 
 def _fields_by_filter(shape: DataclassInstance) -> dict[str, str]:

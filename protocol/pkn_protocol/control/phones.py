@@ -44,7 +44,5 @@ class Phones:
 
 
 PHONES = Route("GET /v1/phones", NOTHING, Phones, "List paired browsers")
-PAIR_PHONE = Route(
-    "POST /v1/phones", NOTHING, Pairing, "Make a code that pairs one browser", status=201, strict=True
-)
-UNPAIR_PHONE = Route("DELETE /v1/phones/{number}", NOTHING, Phone, "Remove a paired browser", strict=True)
+PAIR_PHONE = Route("POST /v1/phones", NOTHING, Pairing, "Make a code that pairs one browser", status=201)
+UNPAIR_PHONE = Route("DELETE /v1/phones/{number}", NOTHING, Phone, "Remove a paired browser")

@@ -11,12 +11,6 @@ TOR_WARNING = (
     "Employers may forbid Tor, and pkn cannot tell an office from a home"
 )
 TOR_ADVICE = "turn it off before you take this computer to work"
-_PLAIN_PHRASES = {
-    "it listens on this machine only": "pkn accepts connections only from this computer",
-    "this machine": "this computer",
-    "whose machine": "whose computer",
-}
-"""The screens' words for phrases in `Reachability`, which stay as scripts know them."""
 
 
 class TorState(StrEnum):
@@ -67,19 +61,3 @@ class Reachability:
     port_waits: bool = False
     tor: TorStatus | None = None
     """None while the setting `tor` is off."""
-
-    @property
-    def plain_summary(self) -> str:
-        """The `summary` as a screen words it."""
-        return _reword(self.summary)
-
-    @property
-    def plain_advice(self) -> str:
-        """The `advice` as a screen words it."""
-        return _reword(self.advice)
-
-
-def _reword(text: str) -> str:
-    for phrase, plain_phrase in _PLAIN_PHRASES.items():
-        text = text.replace(phrase, plain_phrase)
-    return text

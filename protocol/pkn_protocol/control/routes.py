@@ -32,10 +32,6 @@ class Route(Generic[Request, Result]):
     `large` says that the body may carry a text or thousands of paths. `slow` says that the reply may take
     many minutes. `switch` names a URL parameter whose value 1 chooses this route over another route with the
     same `line`.
-
-    A `strict` route refuses unknown parameters. Routes with parameters, and GETs of a fixed path, are strict
-    by default. The other routes ignore unknown parameters, since released programs may send some. `lenient`
-    turns the default off, for a route that got its parameters after a release.
     """
 
     def __init__(
@@ -50,8 +46,6 @@ class Route(Generic[Request, Result]):
         large: bool = False,
         slow: bool = False,
         switch: str | None = None,
-        strict: bool = False,
-        lenient: bool = False,
     ) -> None:
         self.method, self.path = line.split()
         self.reply = reply
@@ -65,8 +59,6 @@ class Route(Generic[Request, Result]):
         self.body: Any = None if self.request is self.parameters else self.request
         self.names = tuple(part[1:-1] for part in self.path.split("/") if part.startswith("{"))
         """The names of the placeholders in the path, such as `item`."""
-        is_strict_by_default = bool(self.parameters) or (self.method == "GET" and not self.names)
-        self.strict = strict or (is_strict_by_default and not lenient)
         self.references: tuple[str, ...] = ()
         """The values for the path's placeholders, which `of` fills in."""
         self.given_parameters: object = None

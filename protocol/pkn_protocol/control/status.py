@@ -266,7 +266,7 @@ class Status:
     """The number of errors that were logged since the daemon started, including repeated ones."""
     home_bytes: int = 0
     """The size of all files in the home. Only `held_bytes` counts against `max_disk_bytes`."""
-    home_parts: HomeParts | None = None
+    home_parts: HomeParts = field(default_factory=HomeParts)
     safety: Safety | None = None
     """Whether the user could come back after a loss. None while the database is damaged."""
     diagnosis: Alert | None = None
@@ -403,10 +403,6 @@ SETTINGS = Route("GET /v1/config", NOTHING, Settings, "List the settings")
 SETTING = Route("GET /v1/config/{key}", NOTHING, Setting, "Show a setting")
 SET_SETTING = Route("PUT /v1/config/{key}", SettingRequest, Setting, "Change a setting")
 UNSET_SETTING = Route("DELETE /v1/config/{key}", NOTHING, Setting, "Put a setting back to its default")
-OPEN_BROWSER = Route(
-    "POST /v1/browser", NOTHING, BrowserAddress, "Serve the page, and let one browser in", strict=True
-)
-CLOSE_BROWSER = Route(
-    "DELETE /v1/browser", NOTHING, BrowserAddress, "End the page, and forget all browsers", strict=True
-)
+OPEN_BROWSER = Route("POST /v1/browser", NOTHING, BrowserAddress, "Serve the page, and let one browser in")
+CLOSE_BROWSER = Route("DELETE /v1/browser", NOTHING, BrowserAddress, "End the page, and forget all browsers")
 SHUT_DOWN = Route("POST /v1/shutdown", NOTHING, Stopping, "End the daemon")

@@ -28,8 +28,7 @@ class ImportRequest:
     `everything`, `also` names single such files to import.
 
     Without `audience`, a file that was imported before keeps its item's audience. `widen` is the user's
-    consent to giving the files more readers than they had. Earlier clients leave `widen` null, and an
-    `audience` then counts as that consent.
+    consent to giving the files more readers than they had. A missing or null `widen` means no.
     """
 
     paths: tuple[str, ...]
@@ -39,7 +38,7 @@ class ImportRequest:
     everything: bool = False
     also: tuple[str, ...] = ()
     keep_metadata: bool = False
-    widen: bool | None = None
+    widen: bool | None = False
     pages: bool = False
     """New and changed notes become pages, which other people can edit."""
     folder: str | None = None
@@ -90,10 +89,7 @@ class FailedFile:
 
 
 NO_TEXT, PART_OF_TEXT = "its words are not searched", "only part of its text is searched"
-"""The opening words of a `FileNote` about a document whose text is wholly or partly unsearchable.
-
-Released commands look for these words, so the words must never change.
-"""
+"""The opening words of a `FileNote` about a document whose text is wholly or partly unsearchable."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +139,7 @@ class LeftItem:
     That of an unchanged drawing, or of a picture on it, is reported by only one import.
 
     `widened` says that the file's new item has readers whom the earlier item lacks. `too_wide` says that the
-    earlier item has readers whom the file no longer allows. Older daemons leave `too_wide` null.
+    earlier item has readers whom the file no longer allows.
     """
 
     path: str
@@ -151,12 +147,9 @@ class LeftItem:
     audience: str
     now: str
     widened: bool = False
-    too_wide: bool | None = None
-    moves: bool | None = None
-    """Whether the earlier item ends with a notice of its move, so that its id leads to the new item.
-
-    Older daemons leave this field null.
-    """
+    too_wide: bool = False
+    moves: bool = False
+    """Whether the earlier item ends with a notice of its move, so that its id leads to the new item."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -341,7 +334,7 @@ class ImportSummary:
     cautions: tuple[FileNote, ...] = ()
     """Files whose items are in the trash, had text erased, or cannot be edited; `note` says what happens."""
     account: ImportAccount | None = None
-    """The report on texts, links and omissions. Older daemons give none."""
+    """The report on texts, links and omissions."""
     undelivered: tuple[Undelivered, ...] = ()
     """The user's changes that no other person has received yet, for the audiences in `by_audience`."""
     kept_back: tuple[FileNote, ...] = ()
@@ -398,8 +391,6 @@ class RetractRequest:
     Each version and remark in the circle that has these words is erased.
     """
     circle: str | None = None
-    anyway: bool = False
-    """Erase even if the erasure is so large that members with an older release must update to sync."""
     inside_words: bool = False
     """Erase `words` also inside longer words, if `words` consists only of letters."""
     sections: bool = False
@@ -481,8 +472,6 @@ class RetractSummary:
     former_readers: tuple[FormerReader, ...] = ()
     warnings: tuple[str, ...] = ()
     """Warnings about people who may keep a copy, and about places where words could not be erased."""
-    needs_anyway: bool = False
-    """Whether the request is refused unless it has `RetractRequest.anyway`. `warnings` say why."""
     losses: Losses | None = None
     """The numbers of deleted things, summed over all items and their attachments."""
     left: tuple[WordsLeft, ...] = ()

@@ -75,8 +75,8 @@ def test_a_team_begins_and_a_member_comes_back_by_words(chromium: Browser, tmp_p
         page.get_by_role("button", name="Join", exact=True).click()
         expect(page.locator("main")).to_contain_text("Wear a mask.")
 
-        anna.pkn("comment", f"{item}@1", "--please-read")
-        anna.pkn("comment", f"{item}@1", "--read")
+        anna.pkn("signoff", "request", f"{item}@1")
+        anna.pkn("signoff", "sign", f"{item}@1")
         anna.pkn("export", "signatures", item, str(proof := tmp_path / "proof.jsonl"))
         page.goto(urljoin(page.url, "/signatures"))
         for verdict in ("intact, with 1 signature", "line 2: the text or its version was changed"):

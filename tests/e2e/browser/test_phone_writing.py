@@ -130,7 +130,7 @@ def test_a_comment_begun_without_an_answer_loses_erased_words(phone: Page, anna:
     later = phone.context.new_page()
     page_address = phone.url
     phone.close()
-    anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+    anna.pkn("erase", "--words", "qqsesame", "--team", "aero", "--yes")
     later.context.set_offline(False)
     later.goto(page_address)
     expect(later.get_by_label("Your comment")).to_have_value("Is [erased] right?")
@@ -147,7 +147,7 @@ def test_an_unsent_comment_outlasts_its_tab_without_erased_words(phone: Page, an
     neighbour.goto(page_address)
     expect(neighbour.get_by_label("Your comment")).to_be_empty()
     phone.close()
-    anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+    anna.pkn("erase", "--words", "qqsesame", "--team", "aero", "--yes")
 
     neighbour.goto(address(neighbour, ""))
     expect(neighbour.locator(".toast")).to_contain_text("A comment was not sent")

@@ -92,13 +92,13 @@ def test_unsent_comments_follow_an_erasure(chromium: Browser, anna: InsideNode) 
         page.reload()
         expect(beside).to_be_visible()
 
-        anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+        anna.pkn("erase", "--words", "qqsesame", "--team", "aero", "--yes")
         expect(below).to_have_value("Is [erased] right?\n\nToo short")
         assert "qqsesame" not in all_words(page, "sessionStorage")
 
         page.get_by_role("link", name="Settings").click()
         expect(page.locator("h1")).to_have_text("Settings")
-        anna.pkn("retract", item, "--erase", "--yes")
+        anna.pkn("erase", item, "--yes")
         page.wait_for_function("() => !JSON.stringify(sessionStorage).includes('Too short')")
         page.goto(page.url.replace("machine", "drafts"))
         expect(page.locator("main")).to_contain_text("Too short")
@@ -110,7 +110,7 @@ def test_an_unsent_comment_loses_words_of_another_page(chromium: Browser, anna: 
     with tab(chromium, anna, f"items/{item}") as page:
         (below := page.get_by_label("Your comment")).fill("Is qqsesame right?")
         page.wait_for_function("() => sessionStorage.typed?.includes('since')")
-        anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+        anna.pkn("erase", "--words", "qqsesame", "--team", "aero", "--yes")
         expect(below).to_have_value("Is [erased] right?")
         below.fill("Typed later: qqsesame")
         page.reload()
@@ -129,7 +129,7 @@ def test_an_unsent_comment_without_its_base_gets_a_warning(chromium: Browser, an
             "() => { const kept = JSON.parse(sessionStorage.typed); kept[0][1].start += ' ';"
             " sessionStorage.typed = JSON.stringify(kept); }"
         )
-        anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+        anna.pkn("erase", "--words", "qqsesame", "--team", "aero", "--yes")
         page.goto(address)
         expect(page.get_by_text("Words were erased from this page")).to_be_visible()
         expect(page.get_by_label("Your comment")).to_have_value("Is that right?")

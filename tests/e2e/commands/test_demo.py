@@ -34,10 +34,13 @@ STEPS = {
         "hundred bristles",
         "1 record and 1 content checked",
     ),
-    "Anna and Bruno trust each other": ("Bruno", "Carla", "trusted"),
+    "Anna and Bruno trust each other": ("Bruno", "Carla", "friend"),
     "One question, answered from all three gardens": ("How a wing makes lift", "Bruno", "Carla"),
     "Bruno's note on the kingfisher is for those": ("in none of Carla's",),
-    "Bea works elsewhere, and only Carla knows her": ("~Bea (claimed) · through Carla", "behind the panel"),
+    "Bea works elsewhere, and only Carla knows her": (
+        "“Bea” (unverified) · through Carla",
+        "behind the panel",
+    ),
     "Anna's search does not help": ("pkn ask", 'Bea may know (wrote "Saturday")'),
     "Bea's pkn shows her a private note": (
         'your note "Workshop log"',

@@ -28,7 +28,7 @@ def follow_advice(node, *words):
     settle()
 
 
-@pytest.mark.parametrize("name", ["~Bruno Berg", "bruno"])
+@pytest.mark.parametrize("name", ["“Bruno Berg”", "bruno"])
 def test_advice_leads_from_connecting_to_trusting(strangers, name):
     anna, bruno = strangers
     follow_advice(bruno, "connect", anna.address)

@@ -56,16 +56,14 @@ def test_a_page_is_moved_signed_and_erased(team):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("release")
-def test_titles_in_the_trash_and_advice_that_each_release_can_type(team, tmp_path):
+def test_titles_in_the_trash_and_advice_that_can_be_typed(team):
     ann, ben = team
     first = ann.publish("# Wind tunnel\n\nOld.\n", "--to", "aero", "--kind", "page")
     settle()
-    for command, spelling in ((ben, "trash restore"), (ReleasedNode("Ben", tmp_path, "0.6.0"), "--undo")):
-        for words in (("retract", first, "--yes"), ("edit", "wind tunnel", "--append", "More")):
-            advice = command.run(*words).stderr.split("`")[1]
-            assert command.run(*shlex.split(advice)[1:]).returncode == 0
-        assert spelling in advice and ben.pkn("trash")["items"] == []
+    for words in (("retract", first, "--yes"), ("edit", "wind tunnel", "--append", "More")):
+        advice = ben.run(*words).stderr.split("`")[1]
+        assert ben.run(*shlex.split(advice)[1:]).returncode == 0
+    assert "trash restore" in advice and ben.pkn("trash")["items"] == []
 
     ben.pkn("trash", "add", "Wind tunnel")
     second = ben.publish("# Wind tunnel\n\nNew.\n", "--to", "aero", "--kind", "page")

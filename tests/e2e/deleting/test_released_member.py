@@ -25,8 +25,8 @@ def test_syncing_ends_no_edit_is_lost_and_the_admin_is_warned(tmp_path: Path) ->
                 bruno.publish(text, "--to", "aero", "--kind", "page") for text in texts
             ]
             wait_for("the pages", lambda: all("qq" in anna.run("show", page).stdout for page in pages))
-        erased = anna.run("retract", "--words", "qqsesame7", "--team", "aero", "--yes")
-        moved = anna.run("edit", salaries, "--to", "board", "--yes", "--others")
+        erased = anna.run("erase", "--words", "qqsesame7", "--team", "aero", "--yes")
+        moved = anna.run("move", salaries, "--to", "board", "--yes", "--others")
         assert all("older than 0.5" in done.stdout + done.stderr for done in (erased, moved))
     with running(bruno):
         for page, text in zip(pages, texts, strict=True):

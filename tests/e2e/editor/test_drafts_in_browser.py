@@ -47,7 +47,7 @@ def test_an_open_editor_loses_a_secret_that_was_typed_in_it(chromium: Browser, t
             done(hers)
             write(his, "First", " new hunter22")
             assert "+First new" in bruno.run("list", "--drafts").stdout
-            anna.pkn("retract", "--words", "hunter22", "--team", "aero", "--yes")
+            anna.pkn("erase", "--words", "hunter22", "--team", "aero", "--yes")
             expect(his.get_by_text("were erased while you wrote")).to_be_visible()
             expect(visual(his)).to_contain_text("First new [erased]")
             assert "hunter22" not in all_words(his, "localStorage")
@@ -195,7 +195,7 @@ def test_a_draft_of_0_4_leaves_the_browser_and_can_be_cleaned(chromium: Browser,
             go(page, f"{page.url}/edit")
             expect(page.locator("[data-attached]")).to_contain_text("tides.csv")
             expect(markdown(page)).to_have_value(values["text"])
-            anna.pkn("retract", "--words", "hunter22", "--team", "aero", "--yes")
+            anna.pkn("erase", "--words", "hunter22", "--team", "aero", "--yes")
             expect(page.get_by_text("You have erased words in this draft.")).to_be_visible()
             assert "draft:" not in page.evaluate("JSON.stringify(localStorage)")
             expect(page.locator("[data-attached]")).to_contain_text("tides.csv")

@@ -141,7 +141,7 @@ def test_own_comments_change_in_place_and_never_reach_new_readers(chromium: Brow
             # The editor has not yet heard of the new readers. It would open anew, and say so.
             expect(page.get_by_text("Saving…")).to_be_hidden()
             page.evaluate(HOLD_DRAFTS)
-            anna.pkn("edit", item, "--to", "public", "--yes")
+            anna.pkn("move", item, "--to", "public", "--yes")
             select(page, "must be warm")
             press(page, "Comment")
             page.keyboard.type("For my eyes.")

@@ -233,7 +233,7 @@ def test_a_result_names_the_sender_and_keeps_a_correction(anna, bea) -> None:
     anna.publish(str(source))
     settle()
     result = bea.run("query", "button").stdout
-    assert 'Anna · distance 1 · mail from "Dora Kim"' in result and "~~green~~ red" in result
+    assert 'Anna · friend · mail from "Dora Kim"' in result and "~~green~~ red" in result
     assert "mail from “Dora Kim” <dora@example.org>" in read_view(bea, "/search?q=button").text_content()
     assert "~~green~~ red" in bea.pkn("query", '"green red"')["hits"][0]["passage"]
     news = bea.run("news").stdout

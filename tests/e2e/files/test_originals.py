@@ -38,7 +38,7 @@ def test_a_copy_comes_from_a_peer_when_the_original_is_gone(
         assert shown["have_payload"] is False
         assert str(film) in shown["lost_original"]
         assert "film.bin cannot be read" in ann.run("show", item, "--local").stderr
-        assert "on this machine, held" in ann.run("show", item, "--local").stdout
+        assert "on this computer, held" in ann.run("show", item, "--local").stdout
         ann.pkn("get", item, "-o", str(tmp_path / "again.bin"))
         assert (tmp_path / "again.bin").read_bytes() == bytes_then
         assert ann.pkn("show", item)["lost_original"] is None

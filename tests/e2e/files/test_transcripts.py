@@ -93,13 +93,13 @@ def test_a_move_and_a_deletion_name_the_transcript_that_stays(tmp_path: Path) ->
         ann.pkn("team", "new", "aero")
         files = (str(tmp_path / one) for one in ("talk.wav", "talk.vtt"))
         talk, words = (ann.pkn("publish", one, "--to", "aero")["item"] for one in files)
-        assert "the transcript 'talk.vtt' stays" in ann.run("retract", talk, "--trash").stderr
-        ann.pkn("retract", "--undo", talk)
+        assert "the transcript 'talk.vtt' stays" in ann.run("trash", "add", talk).stderr
+        ann.pkn("trash", "restore", talk)
         assert "the transcript 'talk.vtt' stays" in str(ann.pkn("retract", talk, "--dry-run"))
         assert "stays" not in str(ann.pkn("retract", talk, words, "--dry-run"))
-        moved = ann.run("edit", talk, "--to", "private", "--yes")
+        moved = ann.run("move", talk, "--to", "private", "--yes")
         assert 'stay with aero, unless you move them too: "talk.vtt"' in moved.stdout + moved.stderr
-        ann.pkn("edit", words, "--to", "private", "--yes")
+        ann.pkn("move", words, "--to", "private", "--yes")
         done = ann.run("retract", "talk.wav", "--yes")
         assert "the transcript 'talk.vtt' stays" in done.stdout + done.stderr
 

@@ -118,7 +118,7 @@ def test_alone_on_a_network_it_says_that_the_own_announcement_came_back_and_what
                 "the own announcement", lambda: ann.pkn("peers")["announcement"] == Announcement.SEEN.value
             )
             shown = ann.run("peers").stdout
-            assert shown.startswith("No peers yet.")
+            assert shown.startswith("No other computer is known yet.")
             assert "10.73.9.1:7867" in shown
             assert "guest Wi-Fi" in shown
             assert "pkn connect HOST:7867" in shown

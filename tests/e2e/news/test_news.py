@@ -220,7 +220,7 @@ def test_saved_questions_stay_and_their_matches_are_news(tmp_path: Path) -> None
         listed = ann.run("watch", "list").stdout
         assert "boats" in listed and "keel" in listed
         line = ann.run("news", "--peek").stdout
-        assert "boats: ~Ben (claimed) published Keels" in line and "stranger" in line
+        assert "boats: “Ben” (unverified) published Keels" in line and "stranger" in line
         assert ann.run("watch", "remove", "boats").returncode == 0
         assert peek(ann) == []
         gone = ann.run("watch", "remove", "boats")

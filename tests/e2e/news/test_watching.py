@@ -215,7 +215,7 @@ def test_the_terminal_watches(tmp_path: Path) -> None:
         for day in ("Tuesday", "Friday"):
             text.write_text(f"# Rota\n\n{day}\n")
             anna.pkn("publish", str(text))
-        anna.pkn("edit", item, "--folder", "lab")
+        anna.pkn("move", item, "--folder", "lab")
         settle_nodes()
         news = bruno.run("news").stdout
         assert "It has left a folder that you watch." in news
@@ -243,7 +243,7 @@ def test_release_0_3_reads_the_news_and_watches_after_its_upgrade(tmp_path: Path
         item = anna.publish("# Rota\n\nMonday\n", "--to", CIRCLE, "--kind", "page")
         wait_for("the page", lambda: desk.run("watch", "--page", item).returncode == 0)
         anna.pkn("edit", item, "-", text="# Rota\n\nFriday\n")
-        anna.pkn("edit", item, "--folder", "lab")
+        anna.pkn("move", item, "--folder", "lab")
         wait_for("the news", lambda: "another folder" in desk.run("news", "--peek").stdout)
         assert old_command.run("news", "--peek").stdout.count("Rota") == 2
         assert old_command.run("watch", "list").returncode == 0

@@ -69,27 +69,27 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     anna, bruno, chiara, item = team
     anna.publish("# Salaries\n\nqqother.\n", *AS_PAGE)
     do(anna, "circle", "role", "aero", "Chiara", "reader", "--yes")
-    assert "you have not read version 1" in bruno.run("comment", item, "--please-read").stderr
+    assert "you have not read version 1" in bruno.run("signoff", "request", item).stderr
     for one in (bruno, chiara):
         do(one, "show", item)
-    assert "only writers and admins" in chiara.run("comment", item, "--please-read").stderr
-    assert "is no date" in bruno.run("comment", item, "--please-read", "--by", "Friday").stderr
-    assert "waiting for 3 people" in do(bruno, "comment", item, "--please-read", "--by", DAY, "New masks.")
-    assert "unchanged" in do(bruno, "comment", item, "--please-read")
+    assert "only writers and admins" in chiara.run("signoff", "request", item).stderr
+    assert "is no date" in bruno.run("signoff", "request", item, "--by", "Friday").stderr
+    assert "waiting for 3 people" in do(bruno, "signoff", "request", item, "--by", DAY, "New masks.")
+    assert "unchanged" in do(bruno, "signoff", "request", item)
     for _ in range(2):
         assert f"Bruno asks you to read Safety rules by {DAY}: New masks." in do(chiara, "news")
     assert "to read 1 request" in do(chiara, "status")
     assert f"signoff sign {item[7:17]}@1" in do(chiara, "show", item)
-    assert "signed as read: version 1" in do(chiara, "comment", item, "--read")
-    assert waiting(chiara) == [] and "unchanged" in do(chiara, "comment", item, "--read")
-    assert "only the asker and the admins" in chiara.run("history", item, "--signed").stderr
+    assert "signed as read: version 1" in do(chiara, "signoff", "sign", item)
+    assert waiting(chiara) == [] and "unchanged" in do(chiara, "signoff", "sign", item)
+    assert "only the asker and the admins" in chiara.run("signoff", "list", item).stderr
     for whom in ((), ("--person", "Anna")):
-        assert "reminded 1 person" in do(bruno, "comment", item, "--remind", *whom)
+        assert "reminded 1 person" in do(bruno, "signoff", "remind", item, *whom)
     assert "(reminded" in do(anna, "news")
-    assert "only an admin" in bruno.run("comment", item, "--approve").stderr
-    do(anna, "retract", anna.pkn("comment", item, "--approve")["id"], "--yes")
+    assert "only an admin" in bruno.run("signoff", "approve", item).stderr
+    do(anna, "retract", anna.pkn("signoff", "approve", item)["id"], "--yes")
     assert bruno.pkn("show", item)["sign_offs"]["approval"] is None
-    do(anna, "comment", item, "--approve")
+    do(anna, "signoff", "approve", item)
 
     # The marks are no comments, no words to find, and no news.
     assert anna.pkn("show", item)["comment_count"] == 0
@@ -99,14 +99,14 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     do(bruno, "edit", item, "-", text=RULES.replace("mask", "hood"))
     assert waiting(chiara) == [] and "+Wear a hood." in do(chiara, "diff", item, "--signed")
     assert "-Wear a mask." in do(bruno, "diff", item, "--approved")
-    for act in ("--read", "--approve", "--please-read"):
-        refused = anna.run("comment", "Safety rules", act)
+    for act in ("sign", "approve", "request"):
+        refused = anna.run("signoff", act, "Safety rules")
         assert refused.returncode == 1 and "you read version 1, and it has changed to" in refused.stderr
     do(anna, *refused.stderr.rpartition("pkn ")[2].split())
-    do(anna, "comment", item, "--read")
+    do(anna, "signoff", "sign", item)
     assert states(anna, item) == {"Anna": "signed", "Bruno": "waiting", "Chiara": "signed"}
-    assert "2 of 3 signed" in do(bruno, "history", item, "--signed")
-    assert "everybody but you has signed" in bruno.run("comment", item, "--remind").stderr
+    assert "2 of 3 signed" in do(bruno, "signoff", "list", item)
+    assert "everybody but you has signed" in bruno.run("signoff", "remind", item).stderr
 
     file, table = tmp_path / "proof.jsonl", tmp_path / "read.csv"
     said = do(bruno, "export", "signatures", f"{item}@1", str(file))
@@ -149,18 +149,18 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert "can no longer be proven" in anna.run("history", item, "--drop-old", text="n\n").stderr
 
     # Asking again begins anew. The trash rests a request, and erasure ends it.
-    do(bruno, "comment", item, "--please-read")
+    do(bruno, "signoff", "request", item)
     assert set(states(anna, item).values()) == {"waiting"} and len(waiting(chiara)) == 1
-    assert "later version" in do(chiara, "comment", f"{item}@1", "--read") and waiting(chiara)
-    do(anna, "retract", item, "--trash", "--yes")
-    assert waiting(chiara) == [] and "trash" in chiara.run("comment", item, "--read").stderr
-    do(anna, "retract", item, "--undo")
+    assert "later version" in do(chiara, "signoff", "sign", f"{item}@1") and waiting(chiara)
+    do(anna, "trash", "add", item)
+    assert waiting(chiara) == [] and "trash" in chiara.run("signoff", "sign", item).stderr
+    do(anna, "trash", "restore", item)
     assert len(waiting(chiara)) == 1
-    do(anna, "comment", item, "--end-request")
+    do(anna, "signoff", "end", item)
     assert waiting(chiara) == []
-    do(anna, "comment", anna.pkn("show", item)["id"], "--please-read", "--person", "Chiara", "qqnote")
+    do(anna, "signoff", "request", anna.pkn("show", item)["id"], "--person", "Chiara", "qqnote")
     assert waiting(bruno) == [] and len(waiting(chiara)) == 1
-    do(anna, "retract", item, "--erase", "--others", "--yes")
+    do(anna, "erase", item, "--others", "--yes")
     assert waiting(chiara) == [] and not chiara.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'")
     assert "erased words of yours" not in do(chiara, "news")
 
@@ -169,8 +169,8 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
 def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path: Path) -> None:
     anna, bruno, chiara, item = team
     do(anna, "circle", "role", "aero", "Bruno", "admin", "--yes")
-    do(anna, "comment", item, "--please-read")
-    do(bruno, "comment", f"{item}@1", "--approve")
+    do(anna, "signoff", "request", item)
+    do(bruno, "signoff", "approve", f"{item}@1")
     do(anna, "circle", "role", "aero", "Bruno", "writer", "--yes")
     assert chiara.pkn("show", item)["sign_offs"]["approval"]["by"]["author_name"] == "Bruno"
 
@@ -188,12 +188,12 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
     chiara.connect(anna)
     settle()
     assert len(chiara.pkn("show", item)["shown"]) == 2
-    assert "pkn show" in chiara.run("comment", chiara.pkn("show", item)["id"], "--read").stderr
+    assert "pkn show" in chiara.run("signoff", "sign", chiara.pkn("show", item)["id"]).stderr
     for one in (anna, chiara):
         do(one, "show", item)
-    assert "versions 3 and 4" in do(chiara, "comment", item, "--read")
+    assert "versions 3 and 4" in do(chiara, "signoff", "sign", item)
     do(anna, "circle", "remove", "aero", "Chiara", "--yes")
-    assert "Chiara (has left) signed" in do(anna, "history", item, "--signed")
+    assert "Chiara (has left) signed" in do(anna, "signoff", "list", item)
     do(anna, "export", "signatures", item, str(file := tmp_path / "merged"))
     found, contents = check_signatures(file)
     assert [one.signer for one in found.marks] == ["Chiara"] and len(contents) == 2
@@ -206,13 +206,13 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
         do(anna, "circle", "add", "aero", "Elif", "--no-past")
         assert (waiting(dario), waiting(elif_)) == (["Safety rules"], [])
         assert "Elif cannot read earlier pages" in do(anna, "news")
-        assert "approved versions 3 and 4" in do(anna, "comment", item, "--approve")
-        assert " --share" in do(anna, "comment", item, "--remind") and not elif_.titles("gloves")
-        do(anna, "comment", item, "--remind", "--share")
+        assert "approved versions 3 and 4" in do(anna, "signoff", "approve", item)
+        assert " --share" in do(anna, "signoff", "remind", item) and not elif_.titles("gloves")
+        do(anna, "signoff", "remind", item, "--share")
         assert waiting(elif_) == ["Safety rules"] and "gate" in elif_.pkn("show", item)["text"]
         assert "qqhidden" in do(anna, "show", item) and "qqhidden" not in do(elif_, "show", item)
         assert dario.pkn("show", item)["sign_offs"]["approval"]["text"]["is_current"]
-        do(elif_, "comment", item, "--read")
+        do(elif_, "signoff", "sign", item)
         assert waiting(elif_) == [] and states(anna, item)["Elif"] == "signed"
         assert "cannot read earlier pages" not in do(anna, "news")
 
@@ -273,7 +273,7 @@ def test_a_signature_is_for_the_page_and_text_that_a_click_showed(team: Team, ch
     anna, bruno, _, item = team
     other = anna.publish("# Fares\n\nUp to 100 euros.\n", *AS_PAGE)
     for one in (item, other):
-        do(anna, "comment", one, "--please-read")
+        do(anna, "signoff", "request", one)
     with closing(Visit(chromium, bruno)) as reading:
         reader = reading.page
         sign = reader.get_by_role("button", name="I have read this")
@@ -305,8 +305,8 @@ def test_release_0_3_sees_plain_comments_and_upgrades(tmp_path: Path) -> None:
             befriend(anna, bruno)
             anna.pkn("circle", "new", "aero", "Bruno")
             item = anna.publish(RULES, *AS_PAGE)
-            anna.pkn("comment", item, "--please-read", "--by", DAY)
-            anna.pkn("comment", item, "--approve")
+            anna.pkn("signoff", "request", item, "--by", DAY)
+            anna.pkn("signoff", "approve", item)
             wait_for(
                 "both comments", lambda: bruno.run("show", item, "--json").stdout.count('"reply_to"') == 2
             )

@@ -16,8 +16,8 @@ def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
     with running(anna := InsideNode("Anna", tmp_path)):
         assert "folders below the imported one: hr" in anna.run("import", book, "--dry-run").stderr
         anna.pkn("import", book)
-        anna.pkn("edit", anna.publish("# Tax", "--folder", "drafts"), "--folder", "hr/us")
-        assert anna.run("edit", "hr/", "--folder", "staff").stdout == "2 items moved to staff\n"
+        anna.pkn("move", anna.publish("# Tax", "--folder", "drafts"), "--folder", "hr/us")
+        assert anna.run("move", "hr/", "--folder", "staff").stdout == "2 items moved to staff\n"
         lines = anna.run("list", "--tree").stdout.splitlines()
         assert [line if line.endswith(")") else line.rpartition("  ")[0] for line in lines] == [
             "├─ Welcome (front page)",
@@ -26,11 +26,10 @@ def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
             "   └─ us/ (1)",
             "      └─ Tax",
         ]
-        assert anna.run("edit", "staff/us/", "--before", "Leave").stdout == "the position is set\n"
-        assert anna.run("edit", "staff/", "--title", "People").stdout == "staff/ has the title People\n"
-        assert anna.pkn("edit", "Tax", "--after", "Leave")["moved"] == 1
-        anna.pkn("edit", "Tax", "--first")
+        assert anna.run("move", "staff/us/", "--before", "Leave").stdout == "the position is set\n"
+        assert anna.run("move", "staff/", "--title", "People").stdout == "staff/ has the title People\n"
+        assert anna.pkn("move", "Tax", "--after", "Leave")["moved"] == 1
+        anna.pkn("move", "Tax", "--first")
         assert "└─ staff/ People (2)\n   ├─ Tax" in anna.run("list", "--tree").stdout
-        assert "always comes first" in anna.run("edit", "Welcome", "--after", "staff/").stderr
-        assert "no other change" in anna.run("edit", "staff/", "--title", "T", "--tag", "t").stderr
+        assert "always comes first" in anna.run("move", "Welcome", "--after", "staff/").stderr
         assert "cannot be used together" in anna.run("list", "--tree", "--unconfirmed").stderr

@@ -78,9 +78,9 @@ def test_a_vouched_person_does_not_pass_for_the_friend_whose_name_she_takes(tmp_
         bea.pkn("ask", "Which code has the door?", "--to", "public")
         settle()
         for command in (["questions"], ["list"], ["query", "door"]):
-            assert f"~Саrla ({bea.id[8:20]}) (claimed)" in anna.run(*command).stdout, command
+            assert f"“Саrla ({bea.id[8:20]})” (unverified)" in anna.run(*command).stdout, command
         anna.pkn("watch", "for", "--folder", "/", "--author", bea.id)
-        assert "(claimed)" in anna.run("watch", "list").stdout
+        assert "(unverified)" in anna.run("watch", "list").stdout
         [watched] = anna.pkn("watch", "list")["watched"]
         assert (watched["author_name"], watched["author_claimed"]) == (f"Саrla ({bea.id[8:20]})", True)
         assert f"“Саrla ({bea.id[8:20]})”" in read_view(anna, "/watched").xpath(

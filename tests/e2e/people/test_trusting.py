@@ -26,7 +26,7 @@ def test_each_side_learns_of_trust_and_of_earlier_items(tmp_path: Path) -> None:
         # Ben is told once who trusts him, and then what she published before he trusted her.
         [truster] = ben.pkn("news", "--peek")["trusting"]
         assert (truster["id"], truster["name"]) == (ann.id, "Ann")
-        assert "Ann (claimed) trusts you" in ben.run("news").stdout
+        assert "“Ann” (unverified) trusts you" in ben.run("news").stdout
         assert ben.pkn("news", "--peek")["trusting"] == []
         assert ben.pkn("trust", ann.id, "--yes")["petname"] == "Ann"
         assert [line["item"]["title"] for line in ben.pkn("news")["lines"]] == ["Early"]

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import pkn_client
-from pkn_cli.client import path_of
+from tests.support.api_paths import path_of
 from pkn_protocol.control.items import EditRequest, ItemDetail, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.records.ids import Cid, did_key, short_id

@@ -49,7 +49,7 @@ async def published(person: Inside, path: str, to: str | None = None) -> str:
     return (await person.daemon.items.service.publish(PublishRequest(path=path, audience=to))).item
 
 
-async def test_an_earlier_client_widens_by_import_and_is_sent_there(tmp_path: Path, notes: Path) -> None:
+async def test_only_an_explicit_yes_widens(tmp_path: Path, notes: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with anna.running() as a:
         await published(anna, note(notes, "Kale"), "private")
@@ -58,7 +58,11 @@ async def test_an_earlier_client_widens_by_import_and_is_sent_there(tmp_path: Pa
         ]
         assert isinstance(summary, ImportSummary) and summary.withheld and not summary.imported
         assert (await imported(anna, notes, "public")).imported == 0
-        assert (await imported(anna, notes, "public", widen=None)).by_audience == {"public": 1}
+        assert (await imported(anna, notes, "public", widen=None)).imported == 0
+        with pytest.raises(DomainError) as refusal:
+            await a.items.service.publish(PublishRequest(note(notes, "Kale"), audience="public", secret=True))
+        assert refusal.value.code == "widens"
+        assert (await imported(anna, notes, "public", widen=True)).by_audience == {"public": 1}
 
 
 @pytest.mark.parametrize("elsewhere", [False, True])

@@ -52,14 +52,14 @@ def test_the_section_the_trash_the_erasures_and_the_signatures_last(team, tmp_pa
         assert member.pkn("show", "Salaries")["audience"] == "board"
         assert "The password is [erased] today." in member.pkn("show", "Wifi")["text"]
         assert member.files_with(b"qqhunter22") == []
-        assert "Fax" in member.run("list", "--trash", "--circle", "aero").stdout
+        assert "Fax" in member.run("trash", "list", "--circle", "aero").stdout
         assert member.pkn("show", "Safety rules")["sign_offs"]["approval"]
     assert anna.files_with(b"qqrumour") == []
     signers = anna.control.signatures("Safety rules").signers
     assert [signer.name for signer in signers if signer.state == "signed"] == ["Bruno"]
     assert "Wear a mask." in bruno.run("verify", str(tmp_path / "signatures.jsonl"), "--text").stdout
 
-    bruno.pkn("retract", "hyqwhom362", "--undo")
+    bruno.pkn("trash", "restore", "hyqwhom362")
     bruno.pkn("edit", "Salaries", "-", text="# Salaries\n\nThe raise is postponed.\n")
     settle()
     assert anna.titles("attic", "--local") == ["Fax"]

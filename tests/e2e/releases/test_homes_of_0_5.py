@@ -63,7 +63,7 @@ def test_a_newcomer_joins_by_the_file_and_the_mailbox(people: list[InsideNode], 
 
 @pytest.mark.slow
 def test_the_copies_of_a_folder_get_updates(people: list[InsideNode]) -> None:
-    again = ("edit", "api/", "--team", "aero", "--to", "joint", "--keep", "--yes")
+    again = ("move", "api/", "--team", "aero", "--to", "joint", "--keep", "--yes")
     with running(anna := people[0]):
         assert anna.pkn(*again)["moved"] == []
         items = {hit["audience"]: hit["item"] for hit in anna.query("fifty")}

@@ -50,7 +50,7 @@ def test_a_revived_page_keeps_its_text_across_releases(tmp_path, is_trashed):
             wait_for("Cy's edit", lambda: has_text(ann, item, LATER_TEXT))
             assert audiences(ann) == ["public", "works"]
             if is_trashed:
-                cy.pkn("retract", item, "--trash", "--yes")
+                cy.pkn("trash", "add", item)
 
     upgraded = InsideNode("Cy", tmp_path)
     with running(upgraded):

@@ -142,7 +142,7 @@ def assert_whole_wiki(node: AnyNode) -> None:
     assert node.pkn("verify")["bad"] == []
     team = node.pkn("circle", "show", "aero")
     assert [one["admin"] for one in (team["owner"], *team["members"])] == [True, True]
-    assert team["leavers"] == [] and "Dario" not in [one["name"] for one in team["members"]]
+    assert "Dario" not in [one["name"] for one in team["members"]]
     assert node.run("list", "--tree", "--circle", "aero").stdout == TREE
 
     front, expenses, tunnel = show("Handbook"), show("Expenses"), show("Wind tunnel")
@@ -194,7 +194,7 @@ def assert_whole_wiki(node: AnyNode) -> None:
 def erase(admin: AnyNode, title: str, word: str) -> None:
     """Erase a leaver's page, which takes admin right."""
     item = admin.pkn("show", title, "--local")["item"]
-    admin.pkn("retract", item, "--erase", "--others", "--yes")
+    admin.pkn("erase", item, "--others", "--yes")
     versions = admin.pkn("history", item)["versions"]
     assert [one["title"] for one in versions] == ["Erased"] and admin.titles(word, "--local") == []
 

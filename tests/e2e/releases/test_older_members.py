@@ -64,17 +64,17 @@ def test_a_member_on_release_0_3_stays_in_step_and_upgrades(
             wait_for(
                 "Bruno's work", lambda: bool(anna.pkn("show", wifi)["comments"] and anna.titles("Monday"))
             )
-            act("edit", wifi, "--folder", "lab")
-            act("edit", "lab/", "--title", "Laboratory", "--circle", "aero")
-            act("retract", fax, "--trash", "--yes")
+            act("move", wifi, "--folder", "lab")
+            act("move", "lab/", "--title", "Laboratory", "--circle", "aero")
+            act("trash", "add", fax)
             act("edit", note, "-", text="# Rota\n\nFriday.\n")
             assert not anna.pkn("status")["alerts"]
-            act("retract", "--words", "qqsecret", "--circle", "aero", "--yes")
+            act("erase", "--words", "qqsecret", "--circle", "aero", "--yes")
             assert "Monday" in text(bruno, note) and bruno.pkn("show", wifi)["comments"]
             assert [one["code"] for one in anna.pkn("status")["alerts"]] == ["older-members"]
 
             own = anna.publish("# Own\n\nMine.\n", *as_page)
-            act("edit", own, "--folder", "lab")
+            act("move", own, "--folder", "lab")
             act("retract", own, "--yes")
 
             # Bruno and Nadia lack the first version. Only Nadia reads who the owner is.

@@ -45,7 +45,7 @@ def test_replies_name_colleagues_and_mark_the_teams_items(team: list[InsideNode]
         "Flutter": True,
         "Moths": False,
     }
-    for pasted_name in ("Dario", "“Dario” (unverified)", "~Dario (claimed)"):
+    for pasted_name in ("Dario", "“Dario” (unverified)"):
         assert bruno.pkn("peers", pasted_name)["member_name"] == "Dario"
         assert bruno.titles("wing", "--author", pasted_name) == ["Flutter"]
 

@@ -286,7 +286,7 @@ def test_deletions_say_where_they_are_and_another_teams_place_is_not_taken(peopl
     assert "1 deletion for aero: on this computer only" in anna.run("retract", tail, "--yes").stderr
     anna.control.use_mailbox("aero", str(drive))
     assert "another team" in anna.run("team", "mailbox", "aero", str(other)).stderr
-    assert "2 deletions for aero: put into" in anna.run("edit", "Wings", "--to", "private", "--yes").stderr
+    assert "2 deletions for aero: put into" in anna.run("move", "Wings", "--to", "private", "--yes").stderr
     drive.rename(tmp_path / "gone")
     settle(3 * ROUND_SECONDS)
     assert "on this computer only; the mailbox does not work" in anna.run("status").stderr

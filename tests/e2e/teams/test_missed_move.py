@@ -25,7 +25,7 @@ def test_the_draft_shows_its_picture_and_publishes_it_for_the_new_team(tmp_path,
         settle()
         bea.pkn("team", "join", "club")
         bea.stop()
-        anna.pkn("edit", "Wings", "--to", "club", "--yes")
+        anna.pkn("move", "Wings", "--to", "club", "--yes")
         anna.stop()
         bea.start()
         bea.pkn("edit", "Wings", str(text))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from itertools import product
 
-from pkn_cli.client import path_of
+from tests.support.api_paths import path_of
 from tests.life.common import MARKER
 from tests.life.wiki.team import BOARD, CIRCLE, Team, ask, drafts_of, is_member, is_released, show
 from tests.support.harness import wait_for

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 import pkn_client
-from pkn_cli.client import path_of
+from tests.support.api_paths import path_of
 from tests.life.common import NothingToDo, new_marker
 from tests.life.wiki.tabs import Tab
 from tests.support.clocks import MINUTE, set_clock

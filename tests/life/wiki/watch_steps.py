@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pkn_cli.client import path_of
+from tests.support.api_paths import path_of
 from tests.life.common import MARKER
 from tests.life.wiki.checks import meet, watched_by
 from tests.life.wiki.steps import add_line_to, need, note_rewrite, refusable

@@ -228,7 +228,7 @@ def test_an_old_home_answers_while_it_is_indexed_again(
             word_hashes("example org blue forms"),
         )
         assert all(map(anna.files_with, traces))
-        anna.pkn("retract", anna.query("quarries")[0]["item"], "--erase", "--yes")
+        anna.pkn("erase", anna.query("quarries")[0]["item"], "--yes")
         settle(seconds=120)
         assert not any(map(anna.files_with, traces))
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 import pkn_client
-from pkn_cli.client import path_of
+from tests.support.api_paths import path_of
 from pkn_client.transport import JsonObject
 from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node, running

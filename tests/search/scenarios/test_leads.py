@@ -83,7 +83,7 @@ def test_only_a_query_shows_a_lead_until_it_is_opened(short_chain):
     status = anna.pkn("status")
     assert (status["leads"]["summaries"], status["leads"]["people"]) == (1, 1)
     assert [status[key] for key in ("items", "news")] == [before["items"], before["news"]]
-    assert "1 summary by 1 friend of a friend" in anna.run("status").stdout
+    assert "1 public item by 1 friend's friend" in anna.run("status").stdout
     for command in (
         ("list",),
         ("tags",),
@@ -130,7 +130,7 @@ def test_who_names_three_friends_friends_through_one_partner_below_the_known_peo
     piped = anna.run("who", "autoclave")
     assert "Kilns" in piped.stdout and "through Carla" not in piped.stdout
     printed = piped.stderr
-    assert printed.count("Bea") == 1 and "~Bea (claimed), through Carla" in printed
+    assert printed.count("Bea") == 1 and "“Bea” (unverified), through Carla" in printed
     advice = printed.split("to ask through Carla: pkn ")[1].splitlines()[0]
     anna.pkn(*advice.split())
     settle()

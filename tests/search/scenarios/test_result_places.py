@@ -62,7 +62,7 @@ def test_members_find_sections_until_they_are_erased(tmp_path: Path, encoding: s
         assert bruno.pkn("query", "company holidays")["meaning_may_help"]
         assert not bruno.pkn("query", "the locker opens")["meaning_may_help"]
 
-        anna.pkn("retract", anna.query("quince")[0]["item"], "--erase", "--yes")
+        anna.pkn("erase", anna.query("quince")[0]["item"], "--yes")
         settle(seconds=120)
         for node in (anna, bruno):
             assert node.files_with(word_hashes(SECRET)) == node.files_with(b"quince") == []

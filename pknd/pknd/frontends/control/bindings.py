@@ -55,10 +55,8 @@ from pkn_protocol.control.items import EditRequest, ItemDetail
 from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.search.typed_query import read_query
 from pknd.base.log import LogHistory
-from pknd.base.services import QueryUpdate
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.frontends.control.contents import read_byte_range, send_content
-from pknd.frontends.control.hidden_hits import query_with_hidden_hits
 from pknd.frontends.control.requests import parse_number_ref, read_arguments
 from pknd.frontends.control.router import Router
 from pknd.frontends.services import Services
@@ -335,10 +333,6 @@ def _bind_sign_off_routes(router: Router, services: Services) -> None:
 def _bind_search_news_routes(router: Router, services: Services) -> None:
     """Bind the routes that list, search and watch items, and the routes of folder trees, drafts and news."""
 
-    def run_query(request: query.QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
-        queries = services.search.queries
-        return query_with_hidden_hits(queries, request) if request.hides_private else queries.query(request)
-
     async def begin_watching(request: news.WatchedRequest) -> news.Watched:
         if request.item:
             item = await services.search.copies.resolve_title(request.item)
@@ -354,7 +348,7 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     bind(drafts.DISCARD_DRAFT, services.items.drafts.discard)
     bind(items.TAGS, lambda request: services.items.service.tags(author=request.author, limit=request.limit))
     bind(titles.TITLES, services.items.service.titles)
-    bind(query.QUERY, run_query)
+    bind(query.QUERY, services.search.queries.query)
     bind(query.SPAN, services.search.spans.read)
     bind(query.PLACE, services.search.spans.place)
 

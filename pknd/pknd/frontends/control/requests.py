@@ -50,15 +50,12 @@ async def read_arguments(route: Route[Any, Any], request: web.Request, *switches
     known_fields = (
         {parameter_name(field): field for field in fields(route.parameters)} if route.parameters else {}
     )
-    if route.strict:
-        for name in request.query:
-            if name in switches:
-                _parse_flag(name, request.query[name])
-            elif name not in known_fields:
-                raise _parameter_error(
-                    name,
-                    f"is unknown here; known are {', '.join(sorted([*known_fields, *switches])) or 'none'}",
-                )
+    for name in request.query:
+        if name in switches:
+            _parse_flag(name, request.query[name])
+        elif name not in known_fields:
+            known_names = ", ".join(sorted([*known_fields, *switches])) or "none"
+            raise _parameter_error(name, f"is unknown here; known are {known_names}")
     if known_fields:
         given_fields = [
             (field, request.query.getall(name))
@@ -80,6 +77,8 @@ async def read_arguments(route: Route[Any, Any], request: web.Request, *switches
         _check_body(arguments[-1])
         values = {field.name: getattr(arguments[-1], field.name) for field in fields(route.body)}
         current_consent().inputs += list_inputs(values)
+    elif (body := await _read_body(request, MAX_BODY_BYTES, "send no body")) and _parse_json(body):
+        raise DomainError(ErrorCode.BAD_REQUEST, f"{route} takes no body", "see docs/control-api.md")
     return arguments
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
@@ -14,6 +15,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import (
     CONSENT_HEADER,
+    INSTALLATION_HEADER,
     PROBLEMS_HEADER,
     PROGRAM_HEADER,
     RELEASE_HEADER,
@@ -178,6 +180,7 @@ async def _add_headers(services: Services, request: web.Request, response: web.S
         return
     response.headers.update(request[_ADMITTING_LISTENER_KEY].proof)
     response.headers[RELEASE_HEADER] = VERSION
+    response.headers[INSTALLATION_HEADER] = quote(sys.prefix, errors="replace")
     problems = [with_advice(problem) for problem in services.problems()]
     may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING_ROUTE_PREFIXES)
     if may_share and (warning := services.status.stale_readers_warning()):

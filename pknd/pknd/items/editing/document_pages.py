@@ -57,7 +57,6 @@ from pknd.items.sources.publish import (
     PublishInput,
     UnchangedItem,
     apply_request_fields,
-    may_widen,
     plan_publication,
 )
 from pknd.social.circles.members.offered_teams import check_team_offer
@@ -173,7 +172,7 @@ class DocumentConverter:
         )
         # A document may be anybody's, also as a page.
         draft = replace(draft, read_from=Path(request.path), other_writers=OtherWriters(has_unknown=True))
-        draft = replace(draft, may_widen=may_widen(request))
+        draft = replace(draft, may_widen=bool(request.widen))
         if draft.item is None:
             check_team_offer(people, request, draft.audience, file_content.audience)
         warnings = covered_picture_warnings(page.losses.covered_pictures)

@@ -148,10 +148,6 @@ def capture_input(request: PublishRequest) -> PublishInput:
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
 
-def may_widen(request: PublishRequest) -> bool:
-    return request.secret if request.widen is None else request.widen
-
-
 def is_piped_mail(request: PublishRequest) -> bool:
     """Tell whether the text of a request is a whole mail, as a mail program pipes it."""
     is_text = request.path is None and request.url is None and request.kind is not Kind.QUESTION
@@ -244,7 +240,7 @@ def prepare_publication(
     warnings = (*planned.warnings, *dropped_property_notices(publish_input.parsed))
     planned = PlannedWrite(with_source_hash(planned.draft), warnings)
     read_from = None if request.path is None else Path(request.path)
-    draft = replace(planned.draft, read_from=read_from, origin=origin, may_widen=may_widen(request))
+    draft = replace(planned.draft, read_from=read_from, origin=origin, may_widen=bool(request.widen))
     [signed_draft] = publisher.sign_all([amend(draft) if amend else draft])
     return planned, signed_draft
 
@@ -309,7 +305,7 @@ def plan_publication(
         check_widening,
         people,
         repr(publish_input.parsed.title),
-        confirmed=may_widen(request),
+        confirmed=bool(request.widen),
         as_copy=current_consent().can_ask,
     )
     parsed = publish_input.parsed

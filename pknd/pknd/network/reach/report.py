@@ -66,13 +66,13 @@ class ReachReporter:
             enable_direct = NextStep(Step.CHANGE_SETTING, {"setting": "reach", "value": "direct"})
             return Reachability("off", "not reachable through friends", Notice("reach is off", enable_direct))
         if not friends.allows_introductions:
-            return Reachability("closed", "not reachable: it listens on this machine only")
+            return Reachability("closed", "not reachable: pkn accepts connections only from this computer")
         if listeners := addresses.open_listeners():
             address = join_address(*listeners[0])
             opened_by = f" (opened by {self.mapper.protocol_name})" if self.mapper.protocol_name else ""
             caveat = "" if addresses.was_dialled else ", unless a firewall blocks it"
             return Reachability("open", f"reachable at {address}{opened_by}{caveat}", address=address)
-        port_advice = f"forward TCP port {self.network.port} on your router to this machine"
+        port_advice = f"forward TCP port {self.network.port} on your router to this computer"
         problem = self.mapper.problem
         if NoticeCode.SECOND_ROUTER.matches(problem):
             port_advice = "ask your provider for a public address or IPv6"
@@ -88,10 +88,10 @@ class ReachReporter:
         if NoticeCode.PORT_NOT_ASKED.matches(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
         if not (addresses.interfaces or addresses.public_ipv6):
-            return Reachability("closed", "no known way to this machine")
-        advice = "connect to a friend whose machine is reachable"
+            return Reachability("closed", "no known way to this computer")
+        advice = "connect to a friend whose computer is reachable"
         return Reachability(
             "closed",
-            "no known way to this machine" + (f": {problem}" if problem else ""),
+            "no known way to this computer" + (f": {problem}" if problem else ""),
             f"{advice}, or {port_advice}" if friends.allows_direct else advice,
         )

@@ -136,9 +136,8 @@ def find_author(
 
 
 def strip_name_marks(typed: str) -> str:
-    """Return the bare name in a pasted `“Bea” (unverified)` or `~Bea (claimed)`."""
-    name = typed.strip().removesuffix(" (claimed)").removesuffix(" (unverified)")
-    return name.removeprefix("~").strip("“”")
+    """Return the bare name in a pasted `“Bea” (unverified)`."""
+    return typed.strip().removesuffix(" (unverified)").strip("“”")
 
 
 def _match_claimed_name(names: Mapping[AuthorId, str], typed: str) -> list[AuthorId]:

@@ -90,13 +90,16 @@ class BackupFailed(DomainError):
 
 
 class StoreTooNew(DomainError):
-    """A newer pkn wrote this home."""
+    """A newer pkn wrote this home. `copy` is the newest copy of the database that this pkn can open."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, copy: Path | None) -> None:
+        way_back = f"since no copy from before the upgrade is left in {path.with_name('backups')}"
+        if copy is not None:
+            way_back = f"or go back to the copy {copy}, which lacks all later changes"
         super().__init__(
             "store-too-new",
             f"the database {path} was written by a newer version of pkn",
-            "update pkn, restore a backup of this version, or use another PKN_HOME",
+            f'update pkn, {way_back}; see "Going back" in docs/upgrading.md',
         )
 
 

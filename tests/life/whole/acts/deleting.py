@@ -46,7 +46,7 @@ def retract(life: Life, at: Computer) -> None:
 
 def retract_item(life: Life, at: Computer, item: Any) -> None:
     words = life.all_words(at, item) | _words_left_behind(life, at, item)
-    reply = life.send(at, "POST", "retract", items=[item["item"]], archive=True, anyway=True)
+    reply = life.send(at, "POST", "retract", items=[item["item"]], archive=True)
     _note_deleted_files(life, at, reply)
     life.removed(at, item, words)
 
@@ -109,9 +109,7 @@ def erase_word(life: Life, at: Computer) -> None:
     doomed = {secret}
     for carrier in (item, *carriers):
         doomed |= life.all_words(at, carrier) - life.carried_words(at, carrier)
-    reply = life.send(
-        at, "POST", "retract", words=secret.text, circle=audience_of(item), others=True, anyway=True
-    )
+    reply = life.send(at, "POST", "retract", words=secret.text, circle=audience_of(item), others=True)
     life.deleted(at, doomed)
     for carrier in (item, *carriers):
         life.ledger.without_history.add(carrier["item"])

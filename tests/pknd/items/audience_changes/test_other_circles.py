@@ -232,7 +232,7 @@ def test_a_script_erases_the_work_of_others_only_with_a_flag(tmp_path: Path) -> 
         ben.pkn("join", ann.pkn("invite", "--circle", "team")["invitation"])
         note = ben.publish("# Pay", "--to", "team", "--folder", "hr")
         inside_node.settle()
-        move = ("edit", "hr/", "--circle", "team", "--to", "board", "--yes")
+        move = ("move", "hr/", "--circle", "team", "--to", "board", "--yes")
         assert "--others" in ann.run(*move).stderr
         assert ann.pkn("show", note)["audience"] == "team"
         done = ann.run(*move, "--others")

@@ -170,7 +170,7 @@ async def test_a_home_of_a_newer_version_is_left_alone(tmp_path: Path, anna: Per
     before = contents(tmp_path)
     with pytest.raises(StoreTooNew, match="newer") as refused:
         Store.open(tmp_path)
-    assert "update" in refused.value.hint
+    assert "update pkn" in refused.value.hint and "go back to" not in refused.value.hint
     assert contents(tmp_path) == before
 
 
@@ -213,9 +213,10 @@ async def test_an_update_that_was_cut_off_is_finished_and_no_older_program_comes
     for _ in range(2):
         with pytest.raises(Exception, match="cut_off"):
             Store.open(old_home)
-        with monkeypatch.context() as older, pytest.raises(StoreTooNew):
+        with monkeypatch.context() as older, pytest.raises(StoreTooNew) as refused:
             older.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION)
             Store.open(old_home)
+        assert f"go back to the copy {list_backups(old_home)[0]}," in refused.value.hint
     later[-1].write_text("CREATE TABLE last (x);")
     store = Store.open(old_home)
     assert (await store.read(store_counts)).items == 60

@@ -150,10 +150,7 @@ async def _preview_or_erase(
     folder: TrashedFolder | None = None,
 ) -> web.StreamResponse:
     context = request.app[CONTEXT]
-    summary = await _run_retraction(
-        context,
-        replace(retraction, dry_run=confirmation not in ("yes", "anyway"), anyway=confirmation == "anyway"),
-    )
+    summary = await _run_retraction(context, replace(retraction, dry_run=confirmation != "yes"))
     circle = retraction.circle or next((item.audience for item in summary.items), "")
     next_url = (
         f"/circle?{urlencode({'name': circle})}"

@@ -74,11 +74,23 @@ def is_backup_due(home: Path, *, now: int, size: int) -> bool:
 def intact_backups(home: Path) -> Iterator[Path]:
     """Yield the intact backups, newest first, checking each on demand."""
     for path in list_backups(home):
-        with contextlib.suppress(sqlite3.Error):
-            uri = f"file:{quote(bytes(path))}?mode=ro&immutable=1"
-            with contextlib.closing(sqlite3.connect(uri, uri=True, isolation_level=None)) as connection:
-                if check_integrity(connection) is None:
-                    yield path
+        with contextlib.suppress(sqlite3.Error), _open_backup(path) as connection:
+            if check_integrity(connection) is None:
+                yield path
+
+
+def newest_backup_up_to(home: Path, schema_version: int) -> Path | None:
+    """Return the newest backup that a pkn with this schema version can open."""
+    for path in list_backups(home):
+        with contextlib.suppress(sqlite3.Error), _open_backup(path) as connection:
+            if connection.execute("PRAGMA user_version").fetchone()[0] <= schema_version:
+                return path
+    return None
+
+
+def _open_backup(path: Path) -> contextlib.closing[sqlite3.Connection]:
+    uri = f"file:{quote(bytes(path))}?mode=ro&immutable=1"
+    return contextlib.closing(sqlite3.connect(uri, uri=True, isolation_level=None))
 
 
 def make_backup(

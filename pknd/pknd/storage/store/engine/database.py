@@ -15,7 +15,7 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - for programs that have no environment
 )
-from pknd.storage.store.engine.backups import make_backup
+from pknd.storage.store.engine.backups import make_backup, newest_backup_up_to
 from pknd.storage.store.engine.corruption import check_integrity
 from pknd.storage.store.engine.functions import add_functions
 from pknd.storage.store.engine.migration import MIGRATIONS, count_applied_migrations, create_schema, migrate
@@ -191,7 +191,7 @@ def _open_for_inspection(path: Path) -> Iterator[sqlite3.Connection]:
         if connection.execute("PRAGMA application_id").fetchone()[0] not in (0, APPLICATION_ID):
             raise ForeignDatabase(path)
         if connection.execute("PRAGMA user_version").fetchone()[0] > SCHEMA_VERSION:
-            raise StoreTooNew(path)
+            raise StoreTooNew(path, newest_backup_up_to(path.parent, SCHEMA_VERSION))
         yield connection
 
 
