@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 
 import click
 
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
-from pkn_cli.failures import Failure
+from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.offline import settings_offline
 from pkn_cli.output.command_hints import shell_command, typed
+from pkn_cli.release import Accepted
 from pkn_cli.service.manager import (
     ServiceManager,
     daemon_command,
@@ -19,6 +21,7 @@ from pkn_cli.service.manager import (
     system_unit_of,
 )
 from pkn_client.process import find_daemon_pid
+from pkn_protocol.control.status import STATUS
 from pkn_system import system
 from pkn_system.interface import FIRST_UNPRIVILEGED_PORT
 from pkn_system.login_files import service_name
@@ -51,6 +54,9 @@ def install(app: App) -> None:
     """
     manager = manager_of(app.home)
     _require_home(app)
+    # The service would start this release in the place of a newer one, whose home it may not open.
+    with app.client.accepting(Accepted.NOT_NEWER), suppress(NotRunning):
+        app.client.json(STATUS)
     manager.install(daemon_command(app.home), errors_file(app.home))
     if find_daemon_pid(app.home) is None:
         from pkn_cli.starting import start_daemon
