@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pkn_client
-from tests.support.api_paths import path_of
 from pknd.storage.store.engine.backups import list_backups
 from tests.life.model import PERSON_AT, TEAM, Audience, Item, Role, Text
+from tests.support.api_paths import path_of
 from tests.support.harness import Node, wait_for
 
 _ABSENT = ("no-such-item", "retracted", "unreachable", "timed-out")

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.support.api_paths import path_of
 from pkn_protocol.control.people import CONNECT, TRUST, ConnectRequest, TrustRequest
 from pkn_protocol.control.status import SET_SETTING, STATUS, SettingRequest
+from tests.support.api_paths import path_of
 from tests.support.harness import AnyNode, Node, wait_for
 
 _ROUTER = """

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sys
 import time
-
 from contextlib import suppress
-from pkn_cli.failures import Failure
+
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine

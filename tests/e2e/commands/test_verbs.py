@@ -12,7 +12,6 @@ from pkn_cli.service import manager
 from pkn_cli.service.systemd import build_system_unit
 from tests.support.harness import Node, running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
-from tests.support.released import ReleasedNode
 
 
 @pytest.fixture

@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 import pkn_client
-from tests.support.api_paths import path_of
 from pkn_protocol.control.items import EditRequest, ItemDetail, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.records.ids import Cid, did_key, short_id
 from pknd.daemon import Daemon
 from pknd.storage.store.social.circles import epochs
+from tests.support.api_paths import path_of
 from tests.support.inside import Inside
 from tests.support.links import Tap, await_shared_pass, dial, in_step, on_disk
 from tests.support.settling import settle

@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import partial
 from itertools import product
 
-from tests.support.api_paths import path_of
 from tests.life.common import MARKER
 from tests.life.wiki.team import BOARD, CIRCLE, Team, ask, drafts_of, is_member, is_released, show
+from tests.support.api_paths import path_of
 from tests.support.harness import wait_for
 
 _SAME = ("title", "text", "folder", "heads", "shown", "trashed", "tags")

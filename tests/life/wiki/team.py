@@ -10,9 +10,9 @@ from functools import partial
 from pathlib import Path
 
 import pkn_client
-from tests.support.api_paths import path_of
 from tests.life.common import NothingToDo, new_marker
 from tests.life.wiki.tabs import Tab
+from tests.support.api_paths import path_of
 from tests.support.clocks import MINUTE, set_clock
 from tests.support.harness import Node, wait_for
 from tests.support.inside import Inside

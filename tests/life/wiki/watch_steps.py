@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from tests.support.api_paths import path_of
 from tests.life.common import MARKER
 from tests.life.wiki.checks import meet, watched_by
 from tests.life.wiki.steps import add_line_to, need, note_rewrite, refusable
 from tests.life.wiki.team import CIRCLE, Team, Thread, ask, is_released, show
+from tests.support.api_paths import path_of
 from tests.support.harness import Node, wait_for
 
 

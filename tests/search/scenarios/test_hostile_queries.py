@@ -9,9 +9,9 @@ from collections.abc import Iterator
 import pytest
 
 import pkn_client
-from tests.support.api_paths import path_of
 from pkn_client.transport import JsonObject
 from pkn_protocol.control.status import STATUS
+from tests.support.api_paths import path_of
 from tests.support.harness import Node, running
 from tests.support.sizes import promised
 
