@@ -19,12 +19,12 @@ def size(count: int) -> str:
     return f"{amount:.1f} {unit}" if amount < 9.95 else f"{amount:.0f} {unit}"
 
 
-def count(number: int, one: str, many: str | None = None) -> str:
+def count(number: int, singular: str, many: str | None = None) -> str:
     """Format a number with its noun: `1 item`, `1,200 items`, `2 addresses`.
 
-    `one` is the noun's singular, and `many` its plural if that is irregular.
+    `many` is the plural of `singular`, if that is irregular.
     """
-    many = many or (f"{one}es" if one.endswith(("s", "sh")) else f"{one}s")
+    many = many or (f"{singular}es" if singular.endswith(("s", "sh")) else f"{singular}s")
     return f"{number:,} {one if number == 1 else many}"
 
 

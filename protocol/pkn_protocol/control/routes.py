@@ -106,12 +106,12 @@ def between(least: int, most: int, default: _Default) -> _Default:
     return field(default=default, metadata={"minimum": least, "maximum": most})
 
 
-def parameter_name(one: Field[Any]) -> str:
+def parameter_name(request_field: Field[Any]) -> str:
     """Return the name of the URL parameter for a field.
 
     A list field becomes a repeated parameter with a singular name: `tags` becomes `tag=a&tag=b`.
     """
-    return one.name.removesuffix("s") if one.default == () else one.name
+    return request_field.name.removesuffix("s") if request_field.default == () else request_field.name
 
 
 def all_routes() -> dict[str, Route[Any, Any]]:

@@ -18,33 +18,33 @@ class Conflict:
     """A chunk of the original sequence (`base`), and the two different chunks that the sides put there."""
 
     base: list[str]
-    one: list[str]
+    this: list[str]
     other: list[str]
 
 
-def diff3(base: list[str], one: list[str], other: list[str]) -> Iterator[list[str] | Conflict]:
+def diff3(base: list[str], this: list[str], other: list[str]) -> Iterator[list[str] | Conflict]:
     """Yield the merged sequence in chunks.
 
     Raises:
         TooDifferent: comparing the sequences would take too long.
     """
-    in_one = _unchanged_positions(base, one)
+    in_this = _unchanged_positions(base, this)
     in_other = _unchanged_positions(base, other)
-    stable = [(index, in_one[index], in_other[index]) for index in in_one if index in in_other]
-    base_from = one_from = other_from = 0
-    for base_to, one_to, other_to in (*stable, (len(base), len(one), len(other))):
+    stable = [(index, in_this[index], in_other[index]) for index in in_this if index in in_other]
+    base_from = this_from = other_from = 0
+    for base_to, this_to, other_to in (*stable, (len(base), len(this), len(other))):
         base_chunk = base[base_from:base_to]
-        one_chunk = one[one_from:one_to]
+        this_chunk = this[this_from:this_to]
         other_chunk = other[other_from:other_to]
-        if other_chunk in (base_chunk, one_chunk):
-            yield one_chunk
-        elif one_chunk == base_chunk:
+        if other_chunk in (base_chunk, this_chunk):
+            yield this_chunk
+        elif this_chunk == base_chunk:
             yield other_chunk
         else:
-            yield Conflict(base_chunk, one_chunk, other_chunk)
+            yield Conflict(base_chunk, this_chunk, other_chunk)
         yield base[base_to : base_to + 1]
         base_from = base_to + 1
-        one_from = one_to + 1
+        this_from = this_to + 1
         other_from = other_to + 1
 
 
@@ -53,7 +53,7 @@ def narrowed(conflict: Conflict) -> Iterator[list[str] | Conflict]:
 
     The common elements need no decision, and are yielded as plain chunks.
     """
-    left = conflict.one
+    left = conflict.this
     right = conflict.other
     for tag, left_from, left_to, right_from, right_to in LineMatcher(None, left, right).get_opcodes():
         chunk = left[left_from:left_to]

@@ -34,7 +34,7 @@ class MergedText:
 
 
 def merge_texts(
-    base: str | None, one: str, other: str, names: tuple[str, str] = ("one version", "the other")
+    base: str | None, this: str, other: str, names: tuple[str, str] = ("one version", "the other")
 ) -> MergedText:
     """Merge two texts that were both edited from the text `base`. `names` label the conflict markers.
 
@@ -43,16 +43,16 @@ def merge_texts(
     Raises:
         TooDifferent: comparing the texts would take too long.
     """
-    parts = list(_merge_chunks(base, one, other))
-    if base is not None and (duplicated_lines := _find_duplicated_lines(parts, base, one, other)):
-        retried_parts = list(_merge_chunks(base, _remove_lines(one, duplicated_lines), other))
+    parts = list(_merge_chunks(base, this, other))
+    if base is not None and (duplicated_lines := _find_duplicated_lines(parts, base, this, other)):
+        retried_parts = list(_merge_chunks(base, _remove_lines(this, duplicated_lines), other))
         # A line must never vanish for this.
         parts = retried_parts if duplicated_lines <= set(_conflict_free_lines(retried_parts)) else parts
     lines: list[str] = []
     begin = f"{BEGIN_MARKER} {names[0]}".rstrip()
     end = f"{END_MARKER} {names[1]}".rstrip()
     for part in parts:
-        lines += [begin, *part.one, MIDDLE_MARKER, *part.other, end] if isinstance(part, Conflict) else part
+        lines += [begin, *part.this, MIDDLE_MARKER, *part.other, end] if isinstance(part, Conflict) else part
     return MergedText("\n".join(lines), sum(isinstance(part, Conflict) for part in parts))
 
 
@@ -61,23 +61,23 @@ def count_conflicts(text: str) -> int:
     return len(find_conflicts(split_lines(text))) if BEGIN_MARKER in text else 0
 
 
-def merge_cleanly(base: str, one: str, other: str) -> str | None:
+def merge_cleanly(base: str, this: str, other: str) -> str | None:
     """Merge two texts; None if they conflict, or are too different to compare."""
     try:
-        merged = merge_texts(base, one, other)
+        merged = merge_texts(base, this, other)
     except TooDifferent:
         return None
     return None if merged.conflicts else merged.text
 
 
-def merge_bases(base: str | None, one: str, other: str) -> str:
+def merge_bases(base: str | None, this: str, other: str) -> str:
     """Merge two common ancestors into one text, which serves as the base of a further merge.
 
     A conflict is replaced by a placeholder line that no real version has. In the further merge, both sides
     therefore count as having changed that line, whatever their wording.
     """
     lines: list[str] = []
-    for part in _merge_chunks(base, one, other):
+    for part in _merge_chunks(base, this, other):
         lines += [_CONFLICT_PLACEHOLDER] if isinstance(part, Conflict) else part
     return "\n".join(lines)
 
@@ -165,7 +165,7 @@ def _merge_by_sentences(conflict: Conflict) -> list[str] | None:
 
     Return None if both sides changed the same or adjacent sentences.
     """
-    sides = (conflict.base, conflict.one, conflict.other)
+    sides = (conflict.base, conflict.this, conflict.other)
     sentences: list[str] = []
     for chunk in diff3(*(_SENTENCE_BOUNDARY.split("\n".join(lines)) for lines in sides)):
         if isinstance(chunk, Conflict):

@@ -179,7 +179,7 @@ def assert_whole_wiki(node: AnyNode) -> None:
     assert [text.split()[-1] for _, text in history("Fax (archived)")[:2]] == ["cellar.", "attic."]
     for title, author, words in (("Glue", "Chiara", "Use epoxy"), ("Paint", "Dario", "varnish dries")):
         shown = node.run("show", title).stdout
-        assert f"{author} · formerly in aero" in shown and words in shown
+        assert f"{author} · former colleague" in shown and words in shown
 
     # The budget began as a private note of Anna's, and its first version stays hers.
     assert history("Budget") == [("Anna", "# Budget\n\nWe can spend seven thousand.\n")]

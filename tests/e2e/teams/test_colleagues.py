@@ -63,7 +63,7 @@ async def test_colleagues_are_near_in_the_circle(team: list[InsideNode]) -> None
     assert near["explain"]["distance"] == far["explain"]["distance"]
     for words in (("query", "wing"), ("who", "wing"), ("show", item), ("people",), ("peers",)):
         shown = bruno.run(*words).stdout
-        assert "in aero" in shown and "stranger" not in shown, shown
+        assert "team aero" in shown and "stranger" not in shown, shown
 
     assert "ask its author, or an admin to erase it" in bruno.run("retract", item, "--yes").stderr
     chiara.pkn("comment", item, "Add a counterweight.")

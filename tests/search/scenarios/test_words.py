@@ -135,8 +135,12 @@ def test_words_that_no_text_keeps_are_named(ann: InsideNode) -> None:
     assert "too common to search for: the" in ann.run("query", "the").stderr
     assert "too common" in ann.run("query", "don't").stderr
     assert "two characters or more" in ann.run("query", "日").stderr
-    assert "no peer was asked; pkn peers shows" in ann.run("query", "zyzzogeton").stderr
-    assert ann.run("query", "zyzzogeton", "--local").stderr.splitlines()[0].endswith("no peer was asked")
+    assert "no other computer was asked; pkn peers shows" in ann.run("query", "zyzzogeton").stderr
+    assert (
+        ann.run("query", "zyzzogeton", "--local")
+        .stderr.splitlines()[0]
+        .endswith("no other computer was asked")
+    )
 
 
 @pytest.mark.slow
