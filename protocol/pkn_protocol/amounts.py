@@ -25,7 +25,7 @@ def count(number: int, singular: str, many: str | None = None) -> str:
     `many` is the plural of `singular`, if that is irregular.
     """
     many = many or (f"{singular}es" if singular.endswith(("s", "sh")) else f"{singular}s")
-    return f"{number:,} {one if number == 1 else many}"
+    return f"{number:,} {singular if number == 1 else many}"
 
 
 def format_duration(seconds: int) -> str:

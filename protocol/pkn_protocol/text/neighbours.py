@@ -20,7 +20,7 @@ def merge_neighbours(conflict: Conflict) -> list[str] | None:
     Raises:
         TooDifferent: comparing the sides would take too long.
     """
-    changes = dict(_line_changes(conflict.base, conflict.one))
+    changes = dict(_line_changes(conflict.base, conflict.this))
     for (begin, end), lines in _line_changes(conflict.base, conflict.other):
         existing_lines = changes.setdefault((begin, end), lines)
         if existing_lines != lines:

@@ -170,7 +170,7 @@ async def test_a_home_of_a_newer_version_is_left_alone(tmp_path: Path, anna: Per
     before = contents(tmp_path)
     with pytest.raises(StoreTooNew, match="newer") as refused:
         Store.open(tmp_path)
-    assert "update pkn" in refused.value.hint and "go back to" not in refused.value.hint
+    assert f"update pkn, or go back to the copy {list_backups(tmp_path)[0]}," in refused.value.hint
     assert contents(tmp_path) == before
 
 
