@@ -44,8 +44,8 @@ def rejoin_texts(base: str, left: str, right: str) -> str:
 
 def _resolve_conflict(chunk: Conflict) -> Iterator[str]:
     base_lines = {line for line in chunk.base if line.strip()}
-    for tag, begin, end, right_begin, right_end in LineMatcher(None, chunk.one, chunk.other).get_opcodes():
-        left = chunk.one[begin:end]
+    for tag, begin, end, right_begin, right_end in LineMatcher(None, chunk.this, chunk.other).get_opcodes():
+        left = chunk.this[begin:end]
         right = chunk.other[right_begin:right_end]
         if tag == "equal":
             yield from left
