@@ -361,8 +361,8 @@ class BatchWriter:
 def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
     """Order files so that a link's target is signed before the link. `links` has the targets of each file.
 
-    An item's id is the digest of its first version. Notes that link in a cycle must use handles instead,
-    which earlier releases do not read. This order needs few of them.
+    An item's id is the digest of its first version. Notes that link in a cycle must use handles instead.
+    This order needs few of them.
     """
     pending_targets: dict[int, set[object]] = {}
     linking_files_by_target: dict[object, list[int]] = {}

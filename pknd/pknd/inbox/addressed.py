@@ -22,7 +22,7 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowi
 
 def mentions_user(stored: StoredRecord, me: AuthorId) -> bool:
     if stored.record.is_item and is_reader_set(stored.record.audience):
-        return False  # It lists all its readers, for earlier releases.
+        return False  # Releases up to 0.14 listed all its readers there.
     return isinstance(stored.record.body, Item | Comment) and me in stored.record.body.mentions
 
 

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from pknd.network.mailbox.box import Mailbox
     from pknd.network.mailbox.service import MailboxService
 
-_NO_SET_READER = "since a mailbox carries it only to members with pkn 0.11 or later"
-_NO_PARCEL_READER = "has not used the mailbox with pkn 0.9 or later, so this needs a connection"
+_NO_SET_READER = "since a mailbox carries it only to members who have used it"
+_NO_PARCEL_READER = "has not used the mailbox, so this needs a connection"
 
 
 class Mailboxes:

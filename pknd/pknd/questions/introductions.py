@@ -129,7 +129,7 @@ class Introductions:
         link = await self._network.invitations.invite_here(InviteRequest(circle=name))
         text = (
             f"# Connect with {my_name}\n\nAccept it at the comment that brought this note."
-            f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"
+            f" It works for seven days. You can also type:\n\n    {join_command(link.invitation)}"
         )
         signed_drafts = await self._enclosures.sign(text, {}, addressee.person, parse_cid(addressee.question))
         signed_enclosure = SignedEnclosure(signed_drafts, introduces=True)

@@ -11,10 +11,7 @@ import sqlite3
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from functools import partial
-from hashlib import blake2b
 from typing import NamedTuple
-
-from cachetools import LRUCache
 
 from pkn_protocol.amounts import size
 from pkn_protocol.control.enclosures import EnclosedPicture, EncloseRequest, EnclosurePreview, PreviewRequest
@@ -66,8 +63,6 @@ from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 
-_MAX_REMEMBERED_PREVIEWS = 64
-"""A preview is sent within minutes, or never."""
 _KEEP_FOR_READERS_NOTICE = (
     "{0} can then keep the note, under your name, for all who read the question, also for later readers."
     " Deleting your answer may not reach every copy."
@@ -152,8 +147,6 @@ class NoteAnswers:
         self._enclosures = enclosures
         self._media = media
         self._reachable_people = reachable_people
-        self._previewed_sources = LRUCache[bytes, Cid](_MAX_REMEMBERED_PREVIEWS)
-        """The note behind each recent preview, by `_preview_key`. Clients up to 0.8 do not name it again."""
 
     async def preview(self, ref: str, request: PreviewRequest) -> EnclosurePreview:
         """Return the text and pictures that would be sent, and their readers. Nothing is written."""
@@ -171,8 +164,6 @@ class NoteAnswers:
         if request.text and request.section:
             text = await asyncio.to_thread(snapshot_markdown, text, MARKDOWN, "", request.section)
         note = await self._clean_note(text, targets)
-        if source:
-            self._previewed_sources[_preview_key(addressee, note.text)] = source
         readers = [self._people.view.label(addressee.person)]
         if addressee.other_side:
             readers.insert(0, addressee.name)
@@ -203,9 +194,7 @@ class NoteAnswers:
         if note.text != request.enclosure or is_mail(request.enclosure):
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
-        source = self._previewed_sources.get(_preview_key(addressee, note.text))
-        if request.note:
-            source = item_id_in_link(f"pkn:{request.note}") or source
+        source = item_id_in_link(f"pkn:{request.note}") if request.note else None
         original = await self._store.read(lambda db: current_version(db, source) if source else None)
         signed_drafts = await self._enclosures.sign(
             note.text,
@@ -372,11 +361,6 @@ class NoteAnswers:
             sizes[picture.rowid],
             is_cleanable(data),
         )
-
-
-def _preview_key(addressee: Addressee, text: str) -> bytes:
-    """Hash a preview, so that no text stays in memory after an erasure."""
-    return blake2b(f"{addressee.question} {text}".encode(errors="replace")).digest()
 
 
 def _reason_cannot_enclose(view: PeopleView, person: AuthorId, other_side: OtherSide | None) -> str | None:

@@ -109,9 +109,8 @@ _FAILURE_MESSAGES = {
     "limit": "{} passes on no more contents today",
     "room": "{} has no room to pass it on",
     "slow": "{} is still fetching it",
-    "stranger": "{} fetches contents only for friends and, from pkn 0.7 on, colleagues",
+    "stranger": "{} fetches contents only for friends and colleagues",
 }
-_PEER_NEEDS_UPGRADE_MESSAGE = "{} does not have it, and needs a newer pkn to fetch it"
 
 
 class _IdRange(NamedTuple):
@@ -348,7 +347,7 @@ class Copies:
             return f"{name} did not answer"
         if reply.lacks == "nothing":
             return None
-        return _FAILURE_MESSAGES.get(reply.lacks, _PEER_NEEDS_UPGRADE_MESSAGE).format(name)
+        return _FAILURE_MESSAGES.get(reply.lacks, "{} does not have it").format(name)
 
     def on_records_received(self, records: Sequence[Record]) -> None:
         """Note the edits of distant people, so that an opened copy gets its new text."""

@@ -5,7 +5,6 @@ New records go into a new parcel, and small parcels are merged like packs. The m
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import field, replace
@@ -20,12 +19,6 @@ from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxSnapshot, SignedFi
 from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, group_by_size, groups_to_merge, slot_devices
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.values import value_class
-
-FIRST_RELEASE = (0, 9)
-"""The first release that reads parcels."""
-FIRST_RELEASE_FOR_SETS = (0, 11)
-"""The first release that takes the records of reader sets from parcels."""
-_RELEASE_IN_AGENT = re.compile(r"pkn/([0-9]+)\.([0-9]+)")
 
 
 @value_class
@@ -51,7 +44,7 @@ class ParcelState:
     is_for_sets: bool = False
     """Whether `outgoing` has the records of reader sets, and not those of circles of one.
 
-    The two never share a parcel, since an earlier release confirms no parcel with a record that it refuses.
+    The two never share a parcel, and the parcels in a mailbox are told apart by their labels.
     """
 
     @property
@@ -68,13 +61,6 @@ class ParcelPlan:
     records: tuple[Cid, ...]
     digest_prefix: bytes
     replaces: tuple[str, ...]
-
-
-def reads_parcels(agent: str | None, *, of_sets: bool = False) -> bool:
-    """Tell whether a receipt's `agent` names a release that reads parcels."""
-    release = _RELEASE_IN_AGENT.match(agent or "")
-    first_release = FIRST_RELEASE_FOR_SETS if of_sets else FIRST_RELEASE
-    return release is not None and (int(release[1]), int(release[2])) >= first_release
 
 
 class Inbox:
@@ -174,7 +160,7 @@ class Outbox:
         readers = {
             file.cover.author
             for file, receipt in receipts
-            if reads_parcels(receipt.agent, of_sets=self._state.is_for_sets) and not receipt.given_up_seats
+            if not receipt.given_up_seats
             if file.cover.device in slot_devices(local_state, file.cover.author)
         }
         # A sync client may carry the deletion of a receipt before its replacement.

@@ -3,11 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.records.sameness import address_of, canonical_address
 from pkn_protocol.text.sketch import BadSketch, Sketch, decode_sketch
-
-# Releases offered the first two names here.
-__all__ = ["address_of", "canonical_address", "has_page", "page_words"]
 
 
 def has_page(record: Record) -> bool:

@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from pkn_protocol.invitations import invitation
 from pkn_protocol.mailbox import bodies, parcel_files
 from pkn_protocol.mailbox.files import BadFile, FileKind, FileSigner, SealedFile, seal_file
-from pkn_protocol.mailbox.parcels import reads_parcels
 from pkn_protocol.mailbox.parts import open_part
 from pkn_protocol.records.cbor import CidLink
 from pkn_protocol.records.codec import decode_record
@@ -89,14 +88,6 @@ def test_a_parcel_opens_for_its_recipients_device_and_its_writer_alone() -> None
             parcel.open_body(cover, team_keys)
     receipt = bodies.read_message(FileKind.RECEIPT, cover, [bodies.write_message(v.CONFIRMING)])
     assert receipt == v.CONFIRMING and parcel_files.confirmation_of(slot.body_key) in receipt.confirmations
-
-
-@pytest.mark.parametrize(
-    ("agent", "reads"),
-    [("pkn/0.9.0", True), ("pkn/0.10.1", True), ("pkn/1.0rc1", True), ("pkn/0.8.9", False), (None, False)],
-)
-def test_a_receipt_tells_whether_its_release_reads_parcels(agent, reads) -> None:
-    assert reads_parcels(agent) is reads
 
 
 def test_nobody_signs_for_another_device_or_reuses_a_guests_proof() -> None:

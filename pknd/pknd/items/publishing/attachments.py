@@ -172,7 +172,7 @@ def with_annex_link(body: Item) -> Item:
 
     An annex is a file that holds a page's signatures or comments from before the page's audience changed.
     """
-    # The link lets the page find it, also in earlier releases.
+    # The link lets the page find it.
     return replace(body, links=tuple(dict.fromkeys((body.annex, *body.links)))) if body.annex else body
 
 

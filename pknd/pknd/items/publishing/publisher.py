@@ -26,7 +26,6 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.authorship import OTHERS_FIELD
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
-from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
@@ -261,9 +260,6 @@ class Publisher:
 
     def _add_mentions(self, body: Item, draft: UnsignedVersion, content: ParsedContent) -> Item:
         """Add the people whom the text mentions. Blocking."""
-        if is_reader_set(draft.audience) and not draft.is_attached:
-            # Releases up to 0.10 put only a mention into the inbox. A missing name would announce a block.
-            return replace(body, mentions=tuple(sorted(self.people.addressees(draft.audience))))
         if content.is_from_mail or draft.is_move_notice:
             return body  # The title may be a mail's subject, with an `@` before a name.
         title = "" if _is_subject_of_mail(draft, body.title) else body.title

@@ -53,7 +53,7 @@ def resolve_filters(
     given = (*_conditions_of_fields(filters), *checked_conditions(filters.conditions), *typed)
     conditions = list(dict.fromkeys(part for entry in given for part in resolver.resolve(entry).parts()))
     _check_combination(conditions)
-    # A filter that has a field goes there, since indexes, older peers and older clients go by the fields.
+    # A filter that has a field goes there, since indexes and peers go by the fields.
     values: dict[str, list[str]] = defaultdict(list)
     further_conditions = []
     for condition in conditions:

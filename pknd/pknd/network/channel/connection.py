@@ -146,7 +146,7 @@ class Connection:
         self.has_presented = False
         """Whether the peer has sent `Present`. Until then, a helper may not have said that it is one."""
         self.is_helper = False
-        """Whether the peer has called itself a helper, as those of earlier releases do too."""
+        """Whether the peer has called itself a helper."""
         self.is_proxied = False
         """Whether `address` has proved to be that of a proxy in front of this daemon, and not the peer's."""
 

@@ -205,14 +205,12 @@ class Receipts:
     async def _request_receipts(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
         request = m.Arrived(tuple(record.sealed_id for record in pending))
         reply = await connection.request(request, timeout_s=_REPLY_TIMEOUT_SECONDS)
-        if isinstance(reply, m.Holds):
-            return reply.held
-        return await self._probe_holdings(connection, pending)
+        return reply.held if isinstance(reply, m.Holds) else b""
 
     async def _probe_holdings(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
         """Derive receipts by asking which blocks a peer has, and fetching the records back from it.
 
-        This is for public records, and for releases before 0.5, which give no receipts.
+        This is for public records, for which peers give no receipts.
         """
         # In this way a device of the user can show only that it has a copy.
         is_own_device = connection.peer.author == self._people.view.me

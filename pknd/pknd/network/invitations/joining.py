@@ -78,7 +78,6 @@ CLOCK_TOLERANCE_MS = 10 * MINUTE_MS
 This clock may be wrong, and the inviter's clock decides whether the invitation is valid.
 """
 EXPIRED_MESSAGE = "this invitation has expired"
-_OUTDATED_PEER_MESSAGE = "the pkn there is too old for invitations: update it"
 _REFUSAL_MESSAGES: Mapping[m.JoinState, str] = {
     m.JoinState.UNKNOWN: "the inviter has removed this invitation",
     m.JoinState.EXPIRED: EXPIRED_MESSAGE,
@@ -525,12 +524,7 @@ class Joiner:
         else:
             if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
                 return reply
-            is_old_release = not isinstance(reply, m.Joined)
-            problem = (
-                _OUTDATED_PEER_MESSAGE
-                if is_old_release
-                else "pkn there has a fault or is paused, as its log shows"
-            )
+            problem = "pkn there has a fault or is paused, as its log shows"
             if (
                 isinstance(reply, m.Joined)
                 and (admins := read_referred_admins(content, connection, reply)) is not None

@@ -39,7 +39,7 @@ class HelperLink:
         self.device = connection.peer.device
 
     async def list_parcels(self) -> Listing:
-        """Ask for the user's parcels. An earlier release serves nobody."""
+        """Ask for the user's parcels."""
         left: list[m.OwnParcel] = []
         waiting: list[m.WaitingParcel] = []
         unfinished: list[m.OwnParcel] = []

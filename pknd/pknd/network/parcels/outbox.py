@@ -90,10 +90,6 @@ class Outbox:
             if entry.name in parcels:
                 parcels[entry.name] = replace(parcels[entry.name], is_whole=False)
                 unfinished[entry.name] = self._unfinished.get(entry.name, entry)
-        if (open_name := self._uploader.open_name) in self._unfinished:
-            # An earlier release does not list it.
-            parcels[open_name] = self._parcels[open_name]
-            unfinished[open_name] = self._unfinished[open_name]
         newly_confirmed = [
             parcel
             for name, parcel in parcels.items()
@@ -230,7 +226,7 @@ class Outbox:
         )
         for name, parcel in list(self._parcels.items()):
             if predates_loss(parcel.label, decisions.resets):
-                # Another device has left it, and an earlier release would only leave it again.
+                # Another device has left it, and replaces it when it hears of the loss.
                 del self._parcels[name]
         self._judged_at = judged_at
         return decisions

@@ -66,7 +66,7 @@ class Uploader:
         return outcome
 
     async def abandon(self) -> None:
-        """Make the helper delete the pieces of the last parcel, which an earlier release does not list."""
+        """Make the helper delete the pieces of the last parcel."""
         self.open_name = None
         await self._link.ask(m.Piece(b""))
 

@@ -50,7 +50,7 @@ class PublicAddresses:
     def address_for(self, connection: Connection) -> m.Endpoint | None:
         may_reveal = self.config.config.reach == "direct" or connection.route.kind is RouteKind.DIALLED
         address = self.own_address()
-        # Releases up to 0.8 would send an onion name to DNS.
+        # An onion name travels in a field of its own.
         if address is None or is_onion(address[0]):
             return None
         return address if may_reveal and self.friends.is_trusted_or_colleague(connection) else None

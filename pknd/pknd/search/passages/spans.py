@@ -41,7 +41,7 @@ class Spans:
         self._unplaced_hits = Memo(_MAX_REMEMBERED_HITS)
 
     def remember(self, hits: Iterable[Hit]) -> None:
-        """Keep in memory the passages that have no position, as those of releases up to 0.10."""
+        """Keep in memory the passages that have no position."""
         for hit in hits:
             if hit.marks and hit.span is None:
                 self._unplaced_hits.slot(hit.id).store(hit)

@@ -56,8 +56,7 @@ def parse_tags(text: str) -> tuple[str, ...]:
 def parse_draft_form(context: WebContext, values: Mapping[str, str]) -> DraftForm:
     """Parse the values of the editor's form into a draft.
 
-    The fields `stamp` and `start` may be empty, because a tab opened under an earlier release does not send
-    them.
+    The field `start` may be empty, as in a draft that release 0.4 left in the browser's storage.
     """
     new_id = context.random_bytes(8).hex()
     draft_base = None

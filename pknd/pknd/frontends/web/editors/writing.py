@@ -29,10 +29,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _ITEM_KIND_BY_NAME = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
 _FORWARD_TO_TEAMS_CHOICE = "teams"
-"""The value of the form field `onward` that lets a question be forwarded to friends and within teams.
-
-A tab opened under an earlier release sends "yes" instead, which allows forwarding to friends only.
-"""
+"""The value of the form field `onward` that lets a question be forwarded to friends and within teams."""
 
 
 def routes() -> list[WebRoute]:
@@ -100,7 +97,6 @@ async def _publish_new_item(request: web.Request) -> web.StreamResponse:
             kind=_ITEM_KIND_BY_NAME.get(form.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
             copied_from=form.values.get("copied_from") or None,
-            onward=form.values["kind"] == "question" and form.values["onward"] == "yes",
             relays=form.values["kind"] == "question" and form.values["onward"] == _FORWARD_TO_TEAMS_CHOICE,
         )
         published = await context.items.service.publish(publish_request)

@@ -91,7 +91,7 @@ class Finding(NamedTuple):
 
 
 class HolderReport(NamedTuple):
-    """A known peer's word on a text that it holds. Releases up to 0.10 give only the passage."""
+    """A known peer's word on a text that it holds. Only a long text has a `part`."""
 
     part: Part | None
     passage: str

@@ -36,7 +36,7 @@ def statistics_for_peers(
     The statistics count all public documents, and the public documents with each query word. The counts are
     rounded. `excluded` are documents not to count.
 
-    Peers that run a released version of pkn rank their answers by these counts.
+    Peers rank their answers by these counts.
     """
     return _compute_statistics(db, query, index, excluded, public_only=True).as_told()
 
