@@ -1,6 +1,6 @@
 """The life of questions between two firms: Bea never connects, and shares a folder with Carla.
 
-Files in the folder get lost, come late and return. Olga, in Bea's team, runs release 0.8.0.
+Files in the folder get lost, come late and return. Olga, in Bea's team, runs the newest release.
 """
 
 from tests.life.common import NothingToDo
@@ -8,7 +8,7 @@ from tests.life.questions import STEPS, Life, live
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, settle
 from tests.support.machines import join
-from tests.support.released import ReleasedNode
+from tests.support.released import NEWEST_RELEASE, ReleasedNode
 
 MAX_EXCHANGES = 12
 
@@ -16,7 +16,7 @@ MAX_EXCHANGES = 12
 class LifeApart(Life):
     def __init__(self, folder, seed):
         super().__init__(folder, seed)
-        self.olga = ReleasedNode("Olga", folder, "0.8.0")
+        self.olga = ReleasedNode("Olga", folder, NEWEST_RELEASE)
         self.drive = folder / "drive"
         self.drive.mkdir()
         self.parcels = {}
@@ -93,7 +93,7 @@ def bring_back_parcels(life):
 
 
 def check_olga(life):
-    """The member on 0.8.0 stays in step with her team, and learns nothing that was for one person."""
+    """The member on a release stays in step with her team, and learns nothing that was for one person."""
     olga = life.olga
     with running(life.bea):
         page = life.bea.publish("# Wings", "--to", "works")

@@ -33,11 +33,13 @@ RELEASES = {
     "0.14.0": "4dae2d4a8ef34672d0020a402ac71f434a5c3d7f",
 }
 NEWEST_RELEASE = list(RELEASES)[-1]
+BRIDGE = "0.14.0"
+"""The release that connects to this program and to all older ones, and so is their partner in tests."""
 _REPOSITORY = Path(__file__).parents[2]
 
 
 class ReleasedNode(Node):
-    """A person who runs a release. Unless started, it is the old `pkn` for another node of the same name."""
+    """A person who runs a release. Another node of the same name upgrades her home."""
 
     def __init__(self, name: str, folder: Path, version: str, *, listen: str = "127.0.0.1:0") -> None:
         require("release")

@@ -1,4 +1,4 @@
-"""Erasures and moves beside a member who runs release 0.4.0, and after that member's upgrade."""
+"""The edits with which a member on release 0.4.0 missed an erasure and a move outlast his upgrade."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ import pytest
 
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode
-from tests.support.released import ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_syncing_ends_no_edit_is_lost_and_the_admin_is_warned(tmp_path: Path) -> None:
-    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, "0.4.0")
+def test_no_edit_is_lost(tmp_path: Path) -> None:
+    anna, bruno = ReleasedNode("Anna", tmp_path, BRIDGE), ReleasedNode("Bruno", tmp_path, "0.4.0")
     texts = ["# Router\n\nKey: qqsesame7\n\nRoom 1\n", "# Salaries\n\nIda earns qqninety.\n"]
     with running(anna):
         with running(bruno):
@@ -25,9 +25,9 @@ def test_syncing_ends_no_edit_is_lost_and_the_admin_is_warned(tmp_path: Path) ->
                 bruno.publish(text, "--to", "aero", "--kind", "page") for text in texts
             ]
             wait_for("the pages", lambda: all("qq" in anna.run("show", page).stdout for page in pages))
-        erased = anna.run("erase", "--words", "qqsesame7", "--team", "aero", "--yes")
-        moved = anna.run("move", salaries, "--to", "board", "--yes", "--others")
-        assert all("older than 0.5" in done.stdout + done.stderr for done in (erased, moved))
+        anna.pkn("erase", "--words", "qqsesame7", "--team", "aero", "--yes")
+        anna.pkn("move", salaries, "--to", "board", "--yes", "--others")
+        anna.stop()
     with running(bruno):
         for page, text in zip(pages, texts, strict=True):
             bruno.pkn("edit", page, "-", text=text + "\nWritten on the train.\n")
@@ -38,8 +38,6 @@ def test_syncing_ends_no_edit_is_lost_and_the_admin_is_warned(tmp_path: Path) ->
             wait_for(
                 "the end of syncing", lambda: not any(one.pkn("status")["fetching"] for one in (anna, bruno))
             )
-            peers = anna.inside.daemon.network.sync.peers
-            wait_for("both in step", lambda: [peer.in_step.is_set() for peer in peers().values()] == [True])
             assert not anna.titles("train", "--local") and not anna.titles("qqsesame7", "--local")
             assert len(bruno.titles("train", "--local")) == 2
 

@@ -26,7 +26,7 @@ from tests.support.inside_node import InsideNode
 from tests.support.links import dial
 from tests.support.machines import another_machine, befriend, join
 from tests.support.page import browser_of
-from tests.support.released import ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 from tests.support.settling import settle
 from tests.support.sharing import comments, note, type_words
 from tests.support.titles import titles
@@ -232,13 +232,12 @@ def test_a_told_computer_acknowledges_no_change_for_others(tmp_path: Path) -> No
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("release", ["0.3.0", "0.8.0"])
 def test_a_removed_computer_of_a_release_still_reads_the_reason(tmp_path: Path, release: str) -> None:
-    desk = InsideNode("Anna", tmp_path)
     laptop = ReleasedNode("Laptop", tmp_path, release)
-    with running(desk):
-        invitation = desk.pkn("device", "invite")["invitation"]
-        try:
-            laptop.pkn("up", "--join", invitation, *HERE)
-            desk.pkn("device", "remove", laptop.pkn("status")["device"], "--force", "--yes")
-            assert REMOVED_BY_OWNER in laptop.run("connect", desk.address).stderr
-        finally:
-            laptop.run("down")
+    try:
+        with running(desk := ReleasedNode("Anna", tmp_path, BRIDGE)):
+            laptop.pkn("up", "--join", desk.pkn("device", "invite")["invitation"], *HERE)
+        with running(upgraded := InsideNode("Anna", tmp_path)):
+            upgraded.pkn("device", "remove", laptop.pkn("status")["device"], "--force", "--yes")
+            assert REMOVED_BY_OWNER in laptop.run("connect", upgraded.address).stderr
+    finally:
+        laptop.run("down")

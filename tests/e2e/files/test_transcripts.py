@@ -19,7 +19,7 @@ from tests.support.inside_node import settle as settle_nodes
 from tests.support.page import Browser, anna, browser, browser_of
 from tests.support.recognition import recognise
 from tests.support.recordings import VTT, sound
-from tests.support.released import ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 from tests.support.settling import settle
 
 __all__ = ["anna", "browser"]
@@ -158,8 +158,8 @@ def test_a_folder_brings_both(tmp_path: Path, command: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.needs("release")
-def test_a_released_friend_believes_it_and_an_old_home_reads_it_again(tmp_path: Path) -> None:
-    old, ben = ReleasedNode("Anna", tmp_path, "0.5.0"), InsideNode("Ben", tmp_path)
+def test_an_old_home_reads_its_own_and_a_friends_again(tmp_path: Path) -> None:
+    old, ben = ReleasedNode("Anna", tmp_path, "0.5.0"), ReleasedNode("Ben", tmp_path, BRIDGE)
     (path := tmp_path / "talk.vtt").write_text(VTT, "utf-8")
     (other := tmp_path / "other.vtt").write_text(VTT.replace("postpone", "cancel"), "utf-8")
     (talk := tmp_path / "talk.wav").write_bytes(sound(2))
@@ -173,7 +173,6 @@ def test_a_released_friend_believes_it_and_an_old_home_reads_it_again(tmp_path: 
         wait_for("the text", lambda: any("-->" in (one["passage"] or "") for one in old.query("cancel")))
         wait_for("its words", lambda: not old.asked_of_disk("SELECT 1 FROM unread_document"))
         wait_for("the recording", lambda: old.titles("talk.wav").count("talk.wav") == 2)
-        assert not old.query("cancel")[0]["doubted"]
     with running(node := InsideNode("Anna", tmp_path)):
         settle_nodes()
         [hit] = node.query('"postpone the launch"')

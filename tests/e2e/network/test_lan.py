@@ -11,7 +11,7 @@ import pytest
 
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.lan import HostNode, ip, local_network
-from tests.support.released import ReleasedNode
+from tests.support.released import NEWEST_RELEASE, ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root"), pytest.mark.needs("namespaces")]
 
@@ -179,7 +179,7 @@ def test_a_teams_link_works_through_a_friend_in_both_private_networks(
         host.add_address("10.73.9.3/24")
         carla: Node = HostNode("Carla", tmp_path, host)
         if is_released:
-            carla = ReleasedNode("Carla", tmp_path, "0.5.0", listen="*:7867")
+            carla = ReleasedNode("Carla", tmp_path, NEWEST_RELEASE, listen="*:7867")
             carla.network_namespace = host.name
         anna.mdns = bea.mdns = False
         with running(anna, bea, carla):

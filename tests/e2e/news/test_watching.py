@@ -22,7 +22,7 @@ from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
 from tests.support.machines import another_machine, join, key, meet
 from tests.support.page import browser_of, part_of
-from tests.support.released import ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, wiki
 
@@ -231,22 +231,14 @@ def test_the_terminal_watches(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_release_0_3_reads_the_news_and_watches_after_its_upgrade(tmp_path: Path) -> None:
-    anna, desk, laptop = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Laptop"))
-    old_command, old_laptop = (
-        ReleasedNode("Bruno", tmp_path, "0.3.0"),
-        ReleasedNode("Laptop", tmp_path, "0.3.0"),
-    )
+def test_a_watch_that_0_3_kept_unread_works_after_the_upgrade(tmp_path: Path) -> None:
+    anna, desk = (ReleasedNode(name, tmp_path, BRIDGE) for name in ("Anna", "Bruno"))
+    old_laptop = ReleasedNode("Laptop", tmp_path, "0.3.0")
     with running(anna, desk):
         anna.pkn("circle", "new", CIRCLE)
         desk.pkn("join", anna.pkn("invite", "--circle", CIRCLE)["invitation"], "--yes")
         item = anna.publish("# Rota\n\nMonday\n", "--to", CIRCLE, "--kind", "page")
         wait_for("the page", lambda: desk.run("watch", "--page", item).returncode == 0)
-        anna.pkn("edit", item, "-", text="# Rota\n\nFriday\n")
-        anna.pkn("move", item, "--folder", "lab")
-        wait_for("the news", lambda: "another folder" in desk.run("news", "--peek").stdout)
-        assert old_command.run("news", "--peek").stdout.count("Rota") == 2
-        assert old_command.run("watch", "list").returncode == 0
 
         words = str(desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])
         invitation = desk.pkn("device", "invite", text=words)["invitation"]
@@ -256,6 +248,6 @@ def test_release_0_3_reads_the_news_and_watches_after_its_upgrade(tmp_path: Path
             wait_for("the watch at the old laptop", lambda: bool(old_laptop.asked_of_disk(kept)))
         finally:
             old_laptop.run("down")
-        with running(laptop):
+        with running(laptop := Node("Laptop", tmp_path)):
             wait_for("the watch", lambda: bool(laptop.pkn("watch", "list")["watched"]))
             assert desk.pkn("watch", "list")["watched"]

@@ -18,7 +18,7 @@ from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside_node import InsideNode, settle
-from tests.support.released import ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 
 RULES = "# Safety rules\n\nWear a mask.\n\nClose the door.\n"
 AS_PAGE = ("--to", "aero", "--kind", "page")
@@ -298,8 +298,8 @@ def test_a_signature_is_for_the_page_and_text_that_a_click_showed(team: Team, ch
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_release_0_3_sees_plain_comments_and_upgrades(tmp_path: Path) -> None:
-    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, "0.3.0")
+def test_a_request_that_0_3_took_for_a_comment_waits_after_the_upgrade(tmp_path: Path) -> None:
+    anna, bruno = ReleasedNode("Anna", tmp_path, BRIDGE), ReleasedNode("Bruno", tmp_path, "0.3.0")
     with running(anna):
         with running(bruno):
             befriend(anna, bruno)
@@ -312,7 +312,5 @@ def test_release_0_3_sees_plain_comments_and_upgrades(tmp_path: Path) -> None:
             )
             texts = [one["text"] for one in bruno.pkn("show", item)["comments"]]
             assert texts == [f"Please read this by {DAY}.", "Approved."]
-            old_command = ReleasedNode("Anna", tmp_path, "0.3.0")
-            assert [old_command.run(*words).returncode for words in (("show", item), ("news",))] == [0, 0]
         with running(upgraded := InsideNode("Bruno", tmp_path)):
             assert waiting(upgraded) == ["Safety rules"] and upgraded.pkn("show", item)["comments"] == []

@@ -79,3 +79,12 @@ def test_a_feed_keeps_its_entries_and_loses_a_retracted_recording(
     assert list_entries() == {title: before[title] for title in ("Gulls", "Terns")}
     [recording] = (tmp_path / "web/show-files").glob("*.wav")
     assert b"terns" in recording.read_bytes()
+
+
+def test_the_home_leaves_no_parcels_until_its_user_agrees(tmp_path):
+    unpack("schema-90", tmp_path)
+    anna = InsideNode("Anna", tmp_path)
+    anna.home.chmod(0o700)
+    with running(anna):
+        assert anna.pkn("status")["parcels"]["leaves"] is None
+        assert anna.pkn("config", "get", "leave_parcels")["value"] == "false"

@@ -1,4 +1,4 @@
-"""An edit that missed a move revives the old page. All releases show that page, and an upgrade keeps it."""
+"""An edit that missed a move revives the old page, also at the newest release, and an upgrade keeps it."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside_node import InsideNode
-from tests.support.released import ReleasedNode
+from tests.support.released import NEWEST_RELEASE, ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
 TEXT = "# Router\n\nAsk at the desk.\n\nIt is blue.\n\nThe end.\n"
@@ -25,7 +25,7 @@ def has_text(node: AnyNode, item: str, text: str) -> bool:
 @pytest.mark.parametrize("is_trashed", [False, True])
 def test_a_revived_page_keeps_its_text_across_releases(tmp_path, is_trashed):
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
-    cy = ReleasedNode("Cy", tmp_path, "0.9.0")
+    cy = ReleasedNode("Cy", tmp_path, NEWEST_RELEASE)
     with running(cy):
         with running(ann, ben):
             ann.pkn("team", "new", "works")

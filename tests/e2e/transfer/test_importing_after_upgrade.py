@@ -22,12 +22,13 @@ FILES = {
 }
 
 
-def test_a_folder_that_the_newest_release_imported_stays_as_it_is(tmp_path):
+@pytest.mark.parametrize("release", ["0.13.0", NEWEST_RELEASE])
+def test_a_folder_that_a_release_imported_stays_as_it_is(tmp_path, release):
     folder = tmp_path / "notes"
     folder.mkdir()
     for name, data in FILES.items():
         (folder / name).write_bytes(data)
-    with running(before := ReleasedNode("Anna", tmp_path, NEWEST_RELEASE)):
+    with running(before := ReleasedNode("Anna", tmp_path, release)):
         before.pkn("import", str(folder), "--yes")
         before.pkn("edit", "Kiln", "--append", "Then wait.")
         before.pkn("retract", "Yard", "--yes")
@@ -55,7 +56,7 @@ def test_another_conversion_brings_back_no_trashed_page_and_no_hidden_words(tmp_
     def pages(node):
         return {item["title"]: item["id"] for item in node.pkn("list", "--kind", "page")["items"]}
 
-    with running(before := ReleasedNode("Anna", tmp_path, NEWEST_RELEASE)):
+    with running(before := ReleasedNode("Anna", tmp_path, "0.13.0")):
         before.pkn("team", "new", "eng")
         before.pkn(*import_words)
         [offer] = (page for title, page in pages(before).items() if title != "News")

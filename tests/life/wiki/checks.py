@@ -6,7 +6,7 @@ from functools import partial
 from itertools import product
 
 from tests.life.common import MARKER
-from tests.life.wiki.team import BOARD, CIRCLE, Team, ask, drafts_of, is_member, is_released, show
+from tests.life.wiki.team import BOARD, CIRCLE, Team, ask, drafts_of, is_member, show
 from tests.support.api_paths import path_of
 from tests.support.harness import wait_for
 
@@ -40,7 +40,6 @@ def check_secrecy(team: Team) -> None:
         unwanted = {
             word for word, one in team.secrets.items() if one.is_erased and node.name not in one.keepers
         }
-        unwanted = set() if is_released(node) else unwanted
         unwanted |= {line for line, writer in (team.typed | team.unshared).items() if writer is not node}
         joined = team.without_past.get(node.name, -1)
         unwanted |= {line for page in team.pages if page.written_at < joined for line in page.lines}
@@ -155,7 +154,7 @@ def _view(team: Team, node):
 
 
 def _lost_lines(team: Team):
-    members = {one.name: one for one in team.members if not is_released(one)}
+    members = {one.name: one for one in team.members}
     for page in team.pages:
         seen = show(team.admin, page.id)
         words = "" if seen is None else all_words(team.admin, seen)

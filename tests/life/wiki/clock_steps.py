@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.life.wiki.checks import meet
-from tests.life.wiki.steps import begin_page, leave, need
-from tests.life.wiki.team import CIRCLE, Team, ask, is_member, is_released
+from tests.life.wiki.steps import begin_page, leave
+from tests.life.wiki.team import CIRCLE, Team, ask, is_member
 from tests.support.clocks import DAY, MINUTE, YEAR
 from tests.support.harness import Node, wait_for
 
@@ -12,7 +12,6 @@ _ERRORS = [sign * size for size in (20 * MINUTE, 3 * DAY, YEAR) for sign in (1, 
 
 
 def misset_clock(team: Team, at: Node) -> None:
-    need(not is_released(at))
     error = team.one_of(_ERRORS)
     team.tell(at, f"has a clock that is {error / DAY:+.2f} days wrong")
     team.set_clock(at, error)

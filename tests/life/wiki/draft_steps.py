@@ -170,7 +170,6 @@ def _note_discarded(team: Team, at: Node, text: str) -> None:
         missed = page.late if page.deleted_by is None else page.lines.keys()
         for line in page.lines_by(at).intersection(missed, MARKER.findall(text)):
             del page.lines[line]
-            # An old release can merge a late version back.
-            lines |= {line} if page.deleted_by is None and not team.has_release else set()
+            lines |= {line} if page.deleted_by is None else set()
     team.tell(at, f"discards {sorted(lines)}")
     team.discarded |= lines

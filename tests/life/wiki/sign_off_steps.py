@@ -8,14 +8,13 @@ from pkn_protocol.records.ids import parse_cid
 from tests.life.common import NothingToDo
 from tests.life.wiki.checks import meet
 from tests.life.wiki.steps import add_line_to, begin_page, need, note_deleted, note_rewrite, refusable
-from tests.life.wiki.team import CIRCLE, Team, ask, is_released, show
+from tests.life.wiki.team import CIRCLE, Team, ask, show
 from tests.support.harness import Node, wait_for
 
 _GONE = ("conflict", "no-such-item", "retracted")
 
 
 def ask_to_read(team: Team, at: Node) -> None:
-    need(not is_released(at))
     page, seen = team.page_at(at, circle=CIRCLE)
     team.tell(at, f"asks all to read {page.id}")
     # Asking and approving first join merged versions.
@@ -27,7 +26,6 @@ def ask_to_read(team: Team, at: Node) -> None:
 
 def sign(team: Team, at: Node) -> None:
     """Sign a text that the inbox asks for, or else any."""
-    need(not is_released(at))
     asked = {one["item"] for one in _waiting(at)}
     pages = [one for one in team.pages if one.id in asked]
     page = team.one_of(pages) if pages else team.page_at(at, circle=CIRCLE)[0]

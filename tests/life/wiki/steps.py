@@ -19,7 +19,6 @@ from tests.life.wiki.team import (
     ask,
     drafts_of,
     is_member,
-    is_released,
     show,
 )
 from tests.support.harness import Node, wait_for
@@ -89,9 +88,7 @@ def move(team: Team, at: Node) -> None:
     page, seen = team.page_at(at, circle=CIRCLE)
     to = team.one_of(_FOLDERS)
     team.tell(at, f"moves {page.id} to {to}")
-    if is_released(at):
-        note_rewrite(team, at, page)
-    if team.chance.random() < 0.3 and seen["folder"] != "/" and not is_released(at):
+    if team.chance.random() < 0.3 and seen["folder"] != "/":
         # A colleague's move or trashing may arrive, and empty the folder.
         with refusable("no-such-folder"):
             ask(at, "POST", "tree", "move", folder=seen["folder"], circle=CIRCLE, to=f"/renamed{team.step}")
@@ -100,7 +97,6 @@ def move(team: Team, at: Node) -> None:
 
 
 def trash(team: Team, at: Node) -> None:
-    need(not is_released(at))
     page, _ = team.page_at(at)
     team.tell(at, f"trashes {page.id}")
     ask(at, "POST", "retract", items=[page.id], trash=True)
@@ -128,7 +124,7 @@ def drop_old(team: Team, at: Node) -> None:
 def retract(team: Team, at: Node) -> None:
     """Delete a page that looks like the member's alone, whatever the others have written meanwhile."""
     page, seen = team.page_at(at)
-    need(len(team.pages) > 2 and page not in team.pages[:2] and not is_released(at))
+    need(len(team.pages) > 2 and page not in team.pages[:2])
     need(all(one["own"] for one in seen["contributors"]) and seen["decides"])
     team.tell(at, f"retracts {page.id}")
     if not ask(at, "POST", "retract", items=[page.id], archive=True)["items"][0].get("archived"):
@@ -195,7 +191,7 @@ def leave(team: Team, at: Node) -> None:
     team.members.remove(leaver)
     _lose_typing(team, leaver, but=set())
     team.tell(leaver, "is removed")
-    readers = [one for one in team.members if one.process is not None and not is_released(one)]
+    readers = [one for one in team.members if one.process is not None]
     for page in team.pages:
         read = "".join(all_words(one, seen) for one in readers if (seen := show(one, page.id)))
         page.lines = {line: who for line, who in page.lines.items() if who != "Cy" or line in read}
@@ -206,7 +202,7 @@ def leave(team: Team, at: Node) -> None:
 
 def read_for_a_while(team: Team, at: Node) -> None:
     """Make a member a reader while they edit offline, and then a writer again, which accepts the edit."""
-    need(at is not team.admin and not is_released(at))
+    need(at is not team.admin)
     meet(team)
     page, seen = team.page_at(at, circle=CIRCLE)
     need(page.deleted_by is None)
@@ -249,7 +245,6 @@ def join_without_past(team: Team, at: Node) -> None:
 
 
 def back_up(team: Team, at: Node) -> None:
-    need(not is_released(at))
     team.tell(at, "makes a backup")
     team.backups[at.name] = team.folder / f"{at.name}-{team.step}.backup"
     team.watched_then[at.name] = {one.id for one in team.pages if at.name in one.watchers}

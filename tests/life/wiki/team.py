@@ -16,7 +16,7 @@ from tests.support.api_paths import path_of
 from tests.support.clocks import MINUTE, set_clock
 from tests.support.harness import Node, wait_for
 from tests.support.inside import Inside
-from tests.support.released import ReleasedNode
+from tests.support.released import NEWEST_RELEASE, ReleasedNode
 
 CIRCLE, BOARD = "aero", "board"
 _ABSENT = ("no-such-item", "retracted")
@@ -39,7 +39,7 @@ def show(node, ref):
 
 
 def drafts_of(node):
-    return [] if is_released(node) else ask(node, "GET", "drafts")["drafts"]
+    return ask(node, "GET", "drafts")["drafts"]
 
 
 @dataclass
@@ -94,7 +94,7 @@ class Team:
     def __init__(self, folder: Path, seed: int, *, with_release: bool) -> None:
         self.folder, self.chance, self.step = folder, random.Random(seed), 0
         self.members = [Node(name, folder) for name in ("Ann", "Ben", "Cy")]
-        self.members += [ReleasedNode("Old", folder, "0.3.0")] * with_release
+        self.members += [ReleasedNode("Old", folder, NEWEST_RELEASE)] * with_release
         self.admin, self.everybody = self.members[0], list(self.members)
         self.pages: list[Page] = []
         self.secrets: dict[str, Secret] = {}
@@ -107,7 +107,6 @@ class Team:
         """All lines at each member's backup."""
         self.forgotten: set[str] = set()
         """Lines whose version their writer dropped, or lost by a restore. An erasure need not keep them."""
-        self.has_release = with_release
         self.tabs: list[Tab] = []
         self.typed: dict[str, Node] = {}
         """The unpublished lines that their writers must still have."""
@@ -119,8 +118,8 @@ class Team:
 
     @property
     def peers(self) -> list[Node]:
-        """The members who have the past and today's program, and so must see the same."""
-        return [one for one in self.members if not is_released(one) and one.name not in self.without_past]
+        """The members who have the past, and so must see the same."""
+        return [one for one in self.members if one.name not in self.without_past]
 
     def begin(self) -> None:
         for one in self.members:
@@ -206,10 +205,6 @@ class Team:
     def tell(self, node: Node | Inside, event: str) -> None:
         """Add to the story that pytest prints after a failure."""
         print(f"step {self.step}: {node.name} {event}")
-
-
-def is_released(node: Node) -> bool:
-    return isinstance(node, ReleasedNode)
 
 
 def is_member(node: Node, circle: str = CIRCLE) -> bool:

@@ -5,13 +5,12 @@ from __future__ import annotations
 from tests.life.common import MARKER
 from tests.life.wiki.checks import meet, watched_by
 from tests.life.wiki.steps import add_line_to, need, note_rewrite, refusable
-from tests.life.wiki.team import CIRCLE, Team, Thread, ask, is_released, show
+from tests.life.wiki.team import CIRCLE, Team, Thread, ask, show
 from tests.support.api_paths import path_of
 from tests.support.harness import Node, wait_for
 
 
 def watch_page(team: Team, at: Node) -> None:
-    need(not is_released(at))
     page, _ = team.page_at(at)
     stops = at.name in page.watchers
     team.tell(at, f"{'stops watching' if stops else 'watches'} {page.id}")
@@ -22,7 +21,7 @@ def watch_page(team: Team, at: Node) -> None:
 
 def watch_folder(team: Team, at: Node) -> None:
     """Watch a folder. A colleague renames it and edits a page twice, perhaps while the watcher is off."""
-    need(not is_released(at) and at.name not in team.without_past)
+    need(at.name not in team.without_past)
     meet(team)
     page, seen = team.page_at(at, circle=CIRCLE)
     other = team.one_of(one for one in team.peers if one is not at)
@@ -47,7 +46,6 @@ def watch_folder(team: Team, at: Node) -> None:
 
 
 def quote(team: Team, at: Node) -> None:
-    need(not is_released(at))
     page, seen = team.page_at(at)
     word = team.one_of(one for one in MARKER.findall(seen["text"]) if one in page.lines)
     team.tell(at, f"quotes {word} of {page.id}")
@@ -60,7 +58,7 @@ def quote(team: Team, at: Node) -> None:
 
 def resolve(team: Team, at: Node) -> None:
     """Resolve or reopen a thread. Sometimes a colleague does the same, without hearing of it."""
-    need(not is_released(at) and at.name not in team.without_past)
+    need(at.name not in team.without_past)
     meet(team)
     page = team.one_of(one for one in team.pages if one.threads and one.circle == CIRCLE)
     thread, seen = team.one_of(page.threads), show(at, page.id)

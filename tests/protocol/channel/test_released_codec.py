@@ -7,7 +7,6 @@ from bisect import bisect_left
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -18,14 +17,10 @@ from pkn_protocol.channel.codec import LARGEST_MESSAGE, Stage, decode_message, e
 from pkn_protocol.channel.declaration import ROW_BY_NAME
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.records.cbor import LARGEST_INTEGER, CidLink, decode, encode
-from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import raw_cid
 from tests.protocol.channel.verdicts import verdicts
 from tests.support.messages import CID, HANDSHAKE, HASH, KEY, OPEN
-from tests.support.released import ReleasedNode
-
-UNRELEASED_TYPES = (m.Host, m.Hosted)
-UNRELEASED_KEYS = {"parcel_list": "unfinished", "leave": "resumable", "done": "offset"}
+from tests.support.released import NEWEST_RELEASE, ReleasedNode
 
 PLACE: dict[str, Any] = {"page": 2, "seconds": 5, "lines": ((0, True),), "section": "Wings", "span": (3, 9)}
 DETAIL = m.HitDetail(
@@ -127,10 +122,8 @@ def frames_to_compare():
     chance = random.Random(13)
     measured: set[object] = set()
     for message in EXAMPLES:
-        if not isinstance(message, UNRELEASED_TYPES):
-            fields: Any = decode(encode_message(m.Envelope(message)), most_bytes=LARGEST_MESSAGE)
-            fields.pop(UNRELEASED_KEYS.get(fields["t"]), None)
-            yield from variants(fields, chance, measured)
+        fields: Any = decode(encode_message(m.Envelope(message)), most_bytes=LARGEST_MESSAGE)
+        yield from variants(fields, chance, measured)
 
 
 def disagreements(frames, python):
@@ -152,18 +145,4 @@ def test_each_type_has_an_example_and_a_name_of_its_own():
 def test_a_release_reads_and_writes_each_frame_alike(tmp_path):
     frames = list(dict.fromkeys(frames_to_compare()))
     assert len(frames) > 10_000
-    assert list(disagreements(frames, ReleasedNode("old", tmp_path, "0.13.0").python))[:5] == []
-
-
-def test_the_released_tables_still_read_and_write():
-    table, gossip, records = (
-        import_module(f"pkn_protocol.channel.families.{name}") for name in ("table", "gossip", "records")
-    )
-    assert [name for name, _ in gossip.GOSSIP] == ["a", "g", "x"]
-    row = dict(records.RECORDS)["p"]
-    push = m.Push(HASH, (b"block",))
-    assert (row.kind, row.most_bytes, row.stage) == (m.Push, 256 * table.KIB, Stage.OPEN)
-    assert row.read(Fields(row.write(push))) == push
-    assert table.blocks(Fields(row.write(push)), "b") == push.blocks
-    assert table.links(Fields({"ids": [CidLink(CID)]}), "ids", 1) == (CID,)
-    assert table.any_links(Fields({}), "cids", 1) == ()
+    assert list(disagreements(frames, ReleasedNode("old", tmp_path, NEWEST_RELEASE).python))[:5] == []

@@ -220,7 +220,7 @@ def test_an_old_home_answers_while_it_is_indexed_again(
             assert anna.query("flywheel")[0]["passage"]
     with running(anna):
         settle()
-        assert anna.titles("to do") == old.titles("quarries") == anna.titles("Will") == ["To do"]
+        assert anna.titles("to do") == anna.titles("quarries") == anna.titles("Will") == ["To do"]
         assert anna.query("flywheel")[0]["section"] == "Slide 2"
         traces = (
             b"quarries",

@@ -3,7 +3,6 @@
 # ruff: noqa: F811
 from __future__ import annotations
 
-from typing import Any
 from urllib.parse import urljoin
 
 import pytest
@@ -26,7 +25,7 @@ from tests.support.chromium import Visit, chromium, go  # noqa: F401
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
 from tests.support.people import Person
-from tests.support.released import ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 
 slow = pytest.mark.slow
 
@@ -158,34 +157,26 @@ def test_in_the_browser_a_correction_reaches_the_author_and_her_yes_comes_back(c
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("old_name", ["Anna", "Carla", "Bea"])
-def test_with_a_release_in_any_place_notes_open_and_the_word_arrives_after_the_upgrade(tmp_path, old_name):
-    people: dict[str, Any] = {name: InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")}
-    upgraded = people[old_name]
-    old = people[old_name] = ReleasedNode(old_name, tmp_path, "0.8.0")
+@pytest.mark.parametrize("old_name", ["Carla", "Bea"])
+def test_a_comment_that_0_8_kept_unread_reaches_the_author_after_the_upgrade(tmp_path, old_name):
+    people = {
+        name: ReleasedNode(name, tmp_path, "0.8.0" if name == old_name else BRIDGE)
+        for name in ("Anna", "Carla", "Bea")
+    }
     anna, carla, bea = people.values()
     with running(anna, carla, bea):
         link(anna, carla, bea)
         item = bea.publish("# Autoclave\n\nDescale it with vinegar.\n", "--to", "public")
         wait_for("the summary", lambda: found(anna, "autoclave"))
-        if anna is not old:
-            wait_for("the text", lambda: anna.query("autoclave", "--local")[0]["have_payload"])
-        assert "vinegar" in anna.pkn("show", item)["text"]
-        bea.pkn("edit", item, "--append", "Rinse it.")
-        wait_for("the edit", lambda: "Rinse" in (anna.pkn("show", item)["text"] or ""))
-        anna.pkn("comment", item, "Use borax.", *([] if anna is old else ["--tell-author"]))
+        wait_for("the text", lambda: anna.query("autoclave", "--local")[0]["have_payload"])
+        anna.pkn("comment", item, "Use borax.", "--tell-author")
         wait_for("the comment at Carla's", lambda: comments(carla, item) == ["Use borax."])
-        if anna is old:
-            settle()
-            assert records_of(bea, anna) == 0
-            return
-        if bea is old:
+        if old_name == "Bea":
             wait_for("the comment on Bea's disk", lambda: records_of(bea, anna) >= 3)
         assert comments(bea, item) == []
-        old.stop()
-        with running(upgraded):
-            for other in people.values():
-                if other is not old and carla in (old, other):
-                    upgraded.connect(other)
-            author = upgraded if bea is old else bea
+        people[old_name].stop()
+        with running(upgraded := InsideNode(old_name, tmp_path)):
+            for neighbour in (carla,) if old_name == "Bea" else (anna, bea):
+                upgraded.connect(neighbour)
+            author = upgraded if old_name == "Bea" else bea
             wait_for("the comment at Bea's", lambda: comments(author, item) == ["Use borax."])

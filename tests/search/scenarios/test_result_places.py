@@ -81,7 +81,7 @@ def test_a_released_home_gets_its_passages(tmp_path: Path) -> None:
         assert place(anna, "values") == ("About us", "Our values", "text-our-values")
         assert anna.query('"out of order"')[0]["confirmed"]
         assert anna.asked_of_disk("SELECT count(*) FROM passage_index") == [(2,)]
-        assert old.titles("values") == ["About us"]
+        assert anna.titles("values") == ["About us"]
 
 
 def test_a_click_on_a_result_shows_its_passage(chromium: Browser, tmp_path: Path) -> None:

@@ -30,7 +30,7 @@ from tests.support.inside_node import settle as settle_nodes
 from tests.support.media_files import pdf
 from tests.support.page import browser_of
 from tests.support.recognition import hits, picture_of, publish, recording, scan, shown, speech
-from tests.support.released import ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 from tests.support.settling import settle
 from tests.support.sharing import rows
 from tests.support.wiki import CIRCLE, erase, wiki
@@ -220,8 +220,8 @@ async def test_no_sentence_is_lost_where_a_talk_is_cut_into_windows(tmp_path: Pa
 
 @pytest.mark.needs("tesseract")
 @pytest.mark.needs("release")
-def test_a_member_on_0_5_stays_in_step_and_has_the_words_after_her_upgrade(tmp_path: Path) -> None:
-    anna, old = InsideNode("Anna", tmp_path), ReleasedNode("Olga", tmp_path, "0.5.0")
+def test_a_member_on_0_5_has_the_words_after_her_upgrade(tmp_path: Path) -> None:
+    anna, old = ReleasedNode("Anna", tmp_path, BRIDGE), ReleasedNode("Olga", tmp_path, "0.5.0")
 
     def comments(item: str) -> list[str]:
         return [one["text"] for one in old.pkn("show", item)["comments"]]
@@ -248,10 +248,6 @@ def test_a_member_on_0_5_stays_in_step_and_has_the_words_after_her_upgrade(tmp_p
         )
         assert anna.pkn("edit", item, "--correct", "pagge", "leaflet")["places"] == 1
         wait_for("the correction alone", lambda: ["leaflet" in one for one in comments(item)] == [True])
-        peers = anna.inside.daemon.network.sync.peers
-        wait_for("both in step", lambda: [one.in_step.is_set() for one in peers().values()] == [True])
-        settle_nodes()
-        assert "1 of 1 file done" in anna.run("status").stdout
     with running(olga := InsideNode("Olga", tmp_path)):
         settle_nodes()
         detail = olga.pkn("show", item)
@@ -336,7 +332,7 @@ async def test_a_stamp_hides_no_scan_and_is_not_repeated(tmp_path: Path) -> None
 
 @pytest.mark.needs("tesseract")
 @pytest.mark.needs("release")
-def test_an_upgrade_offers_a_better_reading_once_and_a_member_on_0_6_gets_it(tmp_path: Path) -> None:
+def test_an_upgrade_offers_a_better_reading_once_and_a_member_gets_it(tmp_path: Path) -> None:
     picture_of(LETTER.format("shed"), (850, 280)).rotate(180).save(file := tmp_path / "turned.png")
     (memo := tmp_path / "memo.amr").write_bytes(b"#!AMR\n" + bytes(range(99)))
     with running(old := ReleasedNode("Anna", tmp_path, "0.6.0")):
@@ -347,7 +343,7 @@ def test_an_upgrade_offers_a_better_reading_once_and_a_member_on_0_6_gets_it(tmp
         wait_for("the nonsense", lambda: old.pkn("status")["recognition"]["done"] == 1, seconds=SECONDS)
     with (
         running(anna := InsideNode("Anna", tmp_path)),
-        running(olga := ReleasedNode("Olga", tmp_path, "0.6.0")),
+        running(olga := InsideNode("Olga", tmp_path)),
     ):
         olga.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
         settle_nodes()
