@@ -108,9 +108,6 @@ def team_of(log: ChangeLog, keys: frozenset[Cid] = frozenset()) -> LogCircle:
 
 
 class Cloud:
-    old_people: frozenset[bytes] = frozenset()
-    """The people whose machines begin on release 0.8.0."""
-
     def __init__(self, seed: int) -> None:
         self.chance, self._numbers, self.now = random.Random(seed), count(1), 10**12
         self.files: dict[str, File] = {}
@@ -149,7 +146,7 @@ class Machine:
         self._queues = defaultdict[int, list[tuple[bool, str]]](list)
         self._limit = UploadLimit()
         self._turn = writing.TurnTimer()
-        self.post = Post(self, self._limit, is_old=person in cloud.old_people)
+        self.post = Post(self, self._limit)
         self._idle: dict[int, object] = {}
         self.follow()
         cloud.machines.append(self)
@@ -345,11 +342,9 @@ class Machine:
             self.has_left,
             self.now // HOUR_MS,
             home.desk,
-            self.post.is_old,
         )
         home.catalogue.changed.clear()
-        known_names = filter(self.post.knows_kind, self._folder)
-        home.catalogue.apply_listing({one: self.cloud.files[one].size for one in known_names}, self.now)
+        home.catalogue.apply_listing({one: self.cloud.files[one].size for one in self._folder}, self.now)
         if not home.catalogue.changed and not self.waits and state == self._idle.get(home.at):
             return
         for entry in reading.files_to_check(self._entries(), self.device, self.now):
@@ -549,7 +544,7 @@ class Machine:
                 gone=plan.erasures,
             )
         shelf = MailboxSnapshot(here, catalogue.entries) if posting.packs else shelf
-        if receipt := receipts.plan_receipt(shelf, self.post.agent, self.post.confirmations(shelf)):
+        if receipt := receipts.plan_receipt(shelf, "pkn/0.15.0", self.post.confirmations(shelf)):
             self.put(FileKind.RECEIPT, receipt[0], log, message=receipt[1])
         if log.circle == TEAM:
             self.post.write(here)

@@ -8,10 +8,7 @@ from tests.protocol.mailbox.post import Personal
 
 
 class ParcelLife(Life):
-    """Olga uses the mailbox with release 0.8.0, until a machine of hers is upgraded."""
-
-    old_people = frozenset({b"O"})
-    acts = {**Life.acts, "write": 8, "tell": 30, "take_back": 8, "block": 2, "upgrade": 1, "meet_own": 4}  # noqa: RUF012
+    acts = {**Life.acts, "write": 8, "tell": 30, "take_back": 8, "block": 2, "meet_own": 4}  # noqa: RUF012
 
     def __init__(self, seed):
         super().__init__(seed, "ABCOZ")
@@ -37,10 +34,6 @@ class ParcelLife(Life):
         person = self.chance.choice(self.machines).me
         machine.post.change(blocked=machine.post.desk.blocked ^ ({person} - {machine.me}))
 
-    def upgrade(self, _):
-        if old_machines := [machine for machine in self.machines if machine.post.is_old]:
-            self.chance.choice(old_machines).post.is_old = False
-
     def meet_own(self, machine):
         for other in self._devices(machine):
             other.post.take(machine.post.desk.records, machine.post.desk.parts)
@@ -60,9 +53,7 @@ class ParcelLife(Life):
 
     def _check_members(self):
         yield from super()._check_members()
-        members = [
-            machine for machine in self._members(TEAM) if machine.has_mailbox and not machine.post.is_old
-        ]
+        members = [machine for machine in self._members(TEAM) if machine.has_mailbox]
         for writer in members:
             if any(record.is_forged for record in writer.post.desk.records):
                 yield "a member took a forged parcel"

@@ -41,9 +41,8 @@ class Desk:
 
 
 class Post:
-    def __init__(self, machine, limit, *, is_old):
+    def __init__(self, machine, limit):
         self.machine = machine
-        self.is_old = is_old
         self._limit = limit
         self.ever_known = set()
         """The ids of all records that were ever stored here, or known to be erased."""
@@ -56,15 +55,8 @@ class Post:
     def desk(self):
         return self.machine.home.desk
 
-    @property
-    def agent(self):
-        return "pkn/0.8.0" if self.is_old else "pkn/0.9.0"
-
     def change(self, **fields):
         self.machine.home.desk = replace(self.desk, **fields)
-
-    def knows_kind(self, name):
-        return not (self.is_old and name.startswith(FileKind.PARCEL))
 
     def take(self, records, parts=()):
         new = {record: self.machine.now for record in records if record not in self.desk.records}
@@ -96,7 +88,7 @@ class Post:
 
     def write(self, here):
         machine = self.machine
-        if self.is_old or not (self.desk.records or self.desk.written):
+        if not (self.desk.records or self.desk.written):
             return
         delivered_ids = self._outbox(here).delivered_records()
         self.delivered.update(record for record in self.desk.records if record.id in delivered_ids)
