@@ -169,7 +169,7 @@ def test_her_own_old_computer_is_marked_and_its_removal_warns(team, tmp_path, is
 
     if is_in_browser:
         form = send(anna, f"/devices/{device}/remove", fate="broken")
-        as_of = re.search(r'name="as_of" value="(\d+)"', form)[1]
+        [as_of] = re.findall(r'name="as_of" value="(\d+)"', form)
         plan = text_of(form)
         result = text_of(send(anna, f"/devices/{device}/remove", fate="broken", as_of=as_of))
     else:

@@ -18,6 +18,10 @@ def await_text(node, item, words):
     wait_for(f"{node.name} to read {words!r}", lambda: words in node.run("show", item).stdout)
 
 
+def await_deletion(node, item):
+    wait_for(f"{node.name} to delete the note", lambda: node.run("show", item).returncode != 0)
+
+
 @pytest.mark.parametrize("is_founder_old", [False, True])
 def test_notes_pages_comments_and_deletions_travel_both_ways(tmp_path, is_founder_old):
     new, old = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, BRIDGE)

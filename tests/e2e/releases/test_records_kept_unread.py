@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import AnyNode, Node, running, trust_each_other, wait_for
 from tests.support.homes import kill_in_migration
 from tests.support.inside_node import InsideNode
 from tests.support.released import BRIDGE, ReleasedNode
@@ -43,7 +43,7 @@ def test_a_member_on_0_3_gets_folders_the_trash_and_erasures(tmp_path):
             note = bruno.publish("# Rota\n\nMonday.\n", "--to", "aero")
             bruno.pkn("comment", wifi, "Or qqsecret.")
             wait_for("Bruno's work", lambda: bool(comments(anna, wifi)) and "Monday" in text(anna, note))
-            anna.pkn("edit", wifi, "--folder", "lab")
+            anna.pkn("move", wifi, "--folder", "lab")
             anna.pkn("edit", "lab/", "--title", "Laboratory", "--team", "aero")
             anna.pkn("trash", "add", fax)
             anna.pkn("edit", note, "-", text="# Rota\n\nFriday.\n")
@@ -66,6 +66,8 @@ def test_a_member_on_0_3_gets_folders_the_trash_and_erasures(tmp_path):
 
 
 def test_words_are_kept_when_an_erasure_by_0_3_arrives(tmp_path):
+    anna: AnyNode
+    bruno: AnyNode
     anna, bruno = ReleasedNode("Anna", tmp_path, "0.3.0"), ReleasedNode("Bruno", tmp_path, BRIDGE)
     with running(anna, bruno):
         found_aero(anna, bruno)
@@ -82,6 +84,8 @@ def test_words_are_kept_when_an_erasure_by_0_3_arrives(tmp_path):
 
 
 def test_a_member_is_asked_after_an_admin_on_0_6_changed_the_mailbox(tmp_path):
+    olga: AnyNode
+    bruno: AnyNode
     (old := tmp_path / "old").mkdir()
     olga, bruno = ReleasedNode("Olga", tmp_path, "0.6.0"), ReleasedNode("Bruno", tmp_path, BRIDGE)
     with running(olga, bruno):
@@ -110,6 +114,7 @@ def pass_question_on(anna, carla, bea):
 
 
 def test_an_asker_on_0_7_learns_who_passed_her_question_on(tmp_path):
+    anna: AnyNode
     anna = ReleasedNode("Anna", tmp_path, "0.7.0")
     carla, bea = (ReleasedNode(name, tmp_path, BRIDGE) for name in ("Carla", "Bea"))
     with running(anna, carla, bea):

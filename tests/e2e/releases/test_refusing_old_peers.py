@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import AnyNode, Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode
 from tests.support.released import ReleasedNode
 from tests.support.storages import free_ports
@@ -25,6 +25,8 @@ def alerts(node):
 
 @pytest.mark.parametrize("caller", ["Anna", "Bea"])
 def test_old_friends_learn_why_and_catch_up_after_the_upgrade(tmp_path, caller):
+    anna: AnyNode
+    bea: AnyNode
     with running(anna := ReleasedNode("Anna", tmp_path, OLD), bea := ReleasedNode("Bea", tmp_path, OLD)):
         anna.connect(bea)
         trust_each_other(anna, bea)
@@ -59,6 +61,8 @@ def test_an_invitation_gives_the_reason_whoever_is_old(tmp_path):
 @pytest.mark.parametrize("is_inviter_old", [False, True])
 @pytest.mark.parametrize("is_server", [False, True])
 def test_no_computer_is_paired_across_the_limit(tmp_path, is_inviter_old, is_server):
+    desk: AnyNode
+    laptop: AnyNode
     if is_inviter_old:
         desk, laptop = ReleasedNode("Anna", tmp_path, OLD), Node("Laptop", tmp_path)
     else:
@@ -78,6 +82,7 @@ def test_no_computer_is_paired_across_the_limit(tmp_path, is_inviter_old, is_ser
 
 
 def test_an_old_members_files_in_the_mailbox_are_read(tmp_path):
+    anna: AnyNode
     (drive := tmp_path / "drive").mkdir()
     with running(anna := ReleasedNode("Anna", tmp_path, OLD), bea := ReleasedNode("Bea", tmp_path, OLD)):
         anna.pkn("team", "new", "works")
