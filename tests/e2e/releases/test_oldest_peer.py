@@ -41,9 +41,7 @@ def test_notes_pages_comments_and_deletions_travel_both_ways(tmp_path, is_founde
                 reader.pkn("comment", note, "Thanks.")
                 await_text(writer, note, "Thanks.")
                 writer.pkn("retract", note, "--yes")
-                wait_for(
-                    "the deletion", lambda node=reader, item=note: node.run("show", item).returncode != 0
-                )
+                await_deletion(reader, note)
         peer = new.pkn("peers", "Bruno")
         assert (peer["state"], peer["older"], peer["upgrade_mark"]) == ("online", True, None)
 

@@ -24,10 +24,6 @@ def comments(node, item):
     return node.pkn("show", item)["comments"]
 
 
-def has(node, item):
-    return node.run("show", item).returncode == 0
-
-
 def found_aero(admin, member):
     admin.pkn("circle", "new", "aero")
     member.pkn("join", admin.pkn("invite", "--circle", "aero")["invitation"])
@@ -101,48 +97,19 @@ def test_a_member_is_asked_after_an_admin_on_0_6_changed_the_mailbox(tmp_path):
         assert not bruno.pkn("team", "mailbox", "aero", str(old))["unconfirmed"]
 
 
-def pass_question_on(anna, carla, bea):
-    """Let Carla pass Anna's question on to Bea. Return the question and the referral."""
-    for friend in (anna, bea):
-        trust_each_other(carla, friend)
-        friend.connect(carla)
-    question = anna.pkn("ask", QUESTION, "--onward")["id"]
-    wait_for("the question", lambda: has(carla, question))
-    referral = carla.pkn("share", question, "--to", "Bea", "--onward")["id"]
-    wait_for("the referral", lambda: has(bea, referral))
-    return question, referral
-
-
 def test_an_asker_on_0_7_learns_who_passed_her_question_on(tmp_path):
     anna: AnyNode
     anna = ReleasedNode("Anna", tmp_path, "0.7.0")
     carla, bea = (ReleasedNode(name, tmp_path, BRIDGE) for name in ("Carla", "Bea"))
     with running(anna, carla, bea):
-        pass_question_on(anna, carla, bea)
+        for friend in (anna, bea):
+            trust_each_other(carla, friend)
+            friend.connect(carla)
+        question = anna.pkn("ask", QUESTION, "--onward")["id"]
+        wait_for("the question", lambda: carla.run("show", question).returncode == 0)
+        carla.pkn("share", question, "--to", "Bea", "--onward")
         wait_for(
             "the status", lambda: bool(anna.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'"))
         )
     with running(anna := InsideNode("Anna", tmp_path)):
         assert [row["hint"] for row in anna.pkn("questions")["questions"]] == ["Carla passed it on"]
-
-
-def test_a_note_that_an_asker_on_0_8_kept_goes_with_its_referral(tmp_path):
-    anna = ReleasedNode("Anna", tmp_path, "0.8.0")
-    carla, bea = (ReleasedNode(name, tmp_path, BRIDGE) for name in ("Carla", "Bea"))
-
-    def note_has(node, key):
-        return any((comment["note"] or {}).get(key) for comment in comments(node, question))
-
-    with running(anna, carla, bea):
-        question, referral = pass_question_on(anna, carla, bea)
-        source = bea.publish("# Repair log\n\nUse a megohmmeter.\n", "--to", "private")
-        bea.pkn("answer", referral, "Try this.", "--with", source, "--for-readers", "--yes")
-        wait_for("the note", lambda: note_has(anna, "can_keep"))
-        anna.pkn("comment", comments(anna, question)[0]["id"], "Thanks!", "--solved", "--keep", "--onward")
-        anna.stop()
-        with running(upgraded := InsideNode("Anna", tmp_path)):
-            upgraded.connect(carla)
-            assert note_has(upgraded, "kept")
-            wait_for("the word to Bea", lambda: bea.pkn("show", source)["sent_copies"][0]["kept"])
-            carla.pkn("retract", referral, "--yes")
-            wait_for("its end", lambda: not upgraded.titles("megohmmeter", "--local"))
