@@ -11,7 +11,7 @@ import lxml.etree
 import lxml.html
 import trafilatura
 
-from pknd.formats.capture.syntax.html_documents import is_hidden
+from pknd.formats.capture.syntax.html_documents import clear_hidden, is_hidden
 from pknd.formats.capture.syntax.html_markdown import (
     HEADINGS,
     INVISIBLE_ELEMENTS,
@@ -29,6 +29,7 @@ _MIN_ARTICLE_PROSE_FRACTION = 0.8
 
 The article is the innermost element that contains more than this share.
 """
+_MIN_SHOWN_FRACTION = 0.2
 _TEXT_BLOCK_TAGS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
 _BOILERPLATE_NAME = re.compile(
     r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
@@ -41,6 +42,7 @@ def read_article(data: bytes, address: str) -> bytes:
     """Extract the title and the Markdown text of a UTF-8 web page, without menus, banners and comments."""
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     document = lxml.html.document_fromstring(data, parser=parser)
+    document = _without_hidden_words(document)
     # The title for previews mostly lacks the name of the site.
     title_paths = ("//meta[@property='og:title']/@content", "//title[not(ancestor::svg)]", "//h1")
     title = next(filter(None, (str(document.xpath(f"normalize-space({path})")) for path in title_paths)), "")
@@ -70,6 +72,20 @@ def read_article(data: bytes, address: str) -> bytes:
 
     text = html_to_markdown(lxml.html.tostring(document, encoding="unicode"), base, convert)
     return encode_facts(Facts(title=title, text=text))
+
+
+def _without_hidden_words(document: Element) -> Element:
+    """Return the page as it shows, unless it hides nearly all of itself until a script has run."""
+    shown = deepcopy(document)
+    clear_hidden(shown)
+    has_script = document.find(".//script") is not None
+    is_waiting = has_script and _count_text_chars(shown) < _MIN_SHOWN_FRACTION * _count_text_chars(document)
+    return document if is_waiting else shown
+
+
+def _count_text_chars(document: Element) -> int:
+    texts = document.xpath("//body//text()[not(parent::script or parent::style)]")
+    return sum(len(text.strip()) for text in texts)
 
 
 def _resolve_lazy_loaded_media(document: Element) -> None:

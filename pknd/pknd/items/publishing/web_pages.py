@@ -23,7 +23,7 @@ from pkn_protocol.values import value_class
 from pknd.base.libraries.registry import LibraryError
 from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
-from pknd.formats.capture.syntax.html import title_and_text
+from pknd.formats.capture.syntax.html import title_and_text, without_hidden
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.html.detours import Detour, find_detour, refresh_target
 from pknd.formats.http_client.client import FetchLimits, FetchResult, HttpClient
@@ -145,7 +145,7 @@ class WebPageFetcher:
             if (article := decode_facts(reply or b"")).text:
                 return article, True
         # A list of links has no article, and still has words.
-        title, text = title_and_text(source)
+        title, text = title_and_text(without_hidden(source))
         return Facts(title=title or "", text=text), False
 
 

@@ -27,7 +27,7 @@ _BRACKETED = lazy_pattern(r"\[([^\[\]]{1,999}+)\]")
 _GENERATED = lazy_pattern(r"(?i)auto-?generated|markdownlint|prettier-|SPDX-")
 _TABLE = lazy_pattern(r"^(?=[^\n]*\|)([ |:]*+-[ |:-]*+)\n((?>[^\n|]*+\|[^\n]*+\n?)++)", re.MULTILINE)
 _NO_SEPARATOR = lazy_pattern(r"\\\||\[\[[^\[\]\n]*+\]\]")
-_HIDING_MARKUP = lazy_pattern(r"<(?:script|template|style)|<[a-z][^<>]{0,300}?(?:hidden|display: ?none)")
+_HIDING_MARKUP = lazy_pattern(r"<(?:script|template|style)|<[a-z][^<>]{0,300}?hidden|style\s*+=", re.I)
 _DROPPED_ELEMENT = lazy_pattern(r"<(?:script|style)>([^<>{}=]*+)</")
 _ORG_KEYWORD = lazy_pattern(r"^[ \t]*+#\+(\w[\w-]*+):([^\n]*+)", re.MULTILINE)
 _ORG_SETTING = lazy_pattern(

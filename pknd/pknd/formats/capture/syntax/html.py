@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from html import escape
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.excerpts import excerpt_of
+from pknd.formats.capture.syntax.hiding_styles import has_no_colour, has_no_size, hides_element
 from pknd.formats.capture.syntax.html_rows import Cell, data_rows
 from pknd.formats.capture.syntax.latex import with_plain_letters
 from pknd.formats.capture.syntax.transcripts import read_transcript
@@ -46,10 +47,12 @@ _INLINE_TAG = lazy_pattern(
 _TAG = lazy_pattern(r"</?[a-z]" + _ATTRIBUTES + r"|<[!?/][^>]*+(?:>|\Z)", re.IGNORECASE)
 _NAMED_TAG = lazy_pattern(r"<(/?)([a-z][^\s/>]*+)(" + _ATTRIBUTES + ")", re.IGNORECASE)
 _ATTRIBUTE = lazy_pattern(r"""([^\s/>=]++)(?:\s*+=\s*+("[^"]*+"?|'[^']*+'?|[^\s>]*+))?""")
-_HIDING_STYLE = lazy_pattern(
+_SKETCHES_HIDING_STYLE = lazy_pattern(
     r"(?<![\w-])(?:display\s*+:\s*+none|visibility\s*+:\s*+hidden|mso-hide\s*+:\s*+all)", re.I
 )
-_POSSIBLY_HIDING_WORD = lazy_pattern("hid|none", re.IGNORECASE)
+"""The hidden text that an HTML file's sketch lacks. Readers make that sketch again, so this cannot grow."""
+_POSSIBLY_HIDING_WORD = lazy_pattern("hidden|style", re.IGNORECASE)
+_TEXT_ELEMENTS = ("p", "span", "font", "a", "b", "i", "em", "strong", "small")
 _VOID_ELEMENTS = frozenset(
     {"area", "base", "br", "col", "embed", "hr", "img", "input", "link", "meta", "source", "wbr"}
 )
@@ -191,6 +194,18 @@ def _count_letters(markup: str) -> int:
 
 def without_hidden(source: str) -> str:
     """Remove invisible HTML: comments, scripts, and elements with a `hidden` attribute or a hiding style."""
+    return _without_hidden(source, _has_hiding_style)
+
+
+def _has_hiding_style(name: str, style: str) -> bool:
+    style = unescape(style.strip("\"'"))
+    # The frames of a newsletter have no size, and what is in them has.
+    return hides_element(style) or (
+        name in _TEXT_ELEMENTS and bool(has_no_size(style) or has_no_colour(style))
+    )
+
+
+def _without_hidden(source: str, has_hiding_style: Callable[[str, str], object]) -> str:
     source = _INVISIBLE_MARKUP.sub("", source)
     visible_parts = []
     offset = 0
@@ -219,7 +234,7 @@ def without_hidden(source: str) -> str:
             open_tags_inside_hidden[name] += not is_end
         else:
             open_outside[name] = max(open_outside[name] + (-1 if is_end else 1), 0)
-        if not hidden_tag and not is_end and _is_hidden(name, tag[3]):
+        if not hidden_tag and not is_end and _is_hidden(name, tag[3], has_hiding_style):
             visible_parts.append(source[offset : tag.start()])
             open_outside[name] = max(open_outside[name] - 1, 0)
             offset = tag.end()
@@ -228,13 +243,13 @@ def without_hidden(source: str) -> str:
     return "".join(visible_parts) + ("" if hidden_tag else source[offset:])
 
 
-def _is_hidden(name: str, attributes: str) -> bool:
+def _is_hidden(name: str, attributes: str, has_hiding_style: Callable[[str, str], object]) -> bool:
     # A page that hides all of itself waits for a script.
     if name in ("html", "body") or not _POSSIBLY_HIDING_WORD.search(attributes):
         return False
     values = {key.lower(): value for key, value in _ATTRIBUTE.findall(attributes)}
     return "until-found" not in values.get("hidden", "until-found") or bool(
-        _HIDING_STYLE.search(values.get("style", ""))
+        has_hiding_style(name, values.get("style", ""))
     )
 
 
@@ -245,7 +260,7 @@ def _extract_title_and_text(source: str) -> tuple[str, str]:
 
 def _extract_title_and_blocks(source: str) -> tuple[str, str]:
     """Return the title, and the visible HTML with only those tags that end a line."""
-    visible_html = without_hidden(source)
+    visible_html = _without_hidden(source, lambda _, style: _SKETCHES_HIDING_STYLE.search(style))
     # The title of a drawing is a tooltip, not the document's.
     title = _TITLE.search(visible_html.partition("<svg")[0])
     # Line ends of the source are spaces to a reader.

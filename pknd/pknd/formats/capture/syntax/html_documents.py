@@ -9,10 +9,12 @@ from __future__ import annotations
 
 import html
 import re
+from collections.abc import Callable
 from urllib.parse import unquote
 
 from pkn_protocol.patterns import lazy_pattern
-from pknd.formats.capture.syntax.html import visible_text
+from pknd.formats.capture.syntax.hiding_styles import has_no_colour, has_no_size, hides_element
+from pknd.formats.capture.syntax.html import visible_text, without_hidden
 from pknd.formats.capture.syntax.html_emphasis import PLACEHOLDERS, resolve_emphasis
 from pknd.formats.capture.syntax.html_markdown import (
     CONTROL_CHARS,
@@ -51,7 +53,6 @@ _CODE_LANGUAGE_CLASS = lazy_pattern(r"(?:language-|lang-|highlight-source-|brush
 _TAGS_KEPT_AS_HTML = ("sub", "sup", "u", "ins", "mark")
 _CHECKBOX = lazy_pattern(r"(?:- )?\[([x ])\]\s+")
 _STRIKETHROUGH_STYLE = lazy_pattern(r"text-decoration[\w-]{0,20}+:[^;]{0,200}line-through")
-_HIDING_STYLE = lazy_pattern(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
 _CELL_BULLETS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
 _CELL_LIST_ITEM = lazy_pattern(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
 
@@ -66,7 +67,7 @@ def markdown_of_document(
     """
     root = parsed_html(source) if isinstance(source, str) else source
     if root is None:
-        return escape_document_text(visible_text(source))
+        return escape_document_text(visible_text(without_hidden(source)))
     clear_hidden(root)
     return join_blocks(_DocumentConverter(root, replace, is_inert=is_inert).convert_blocks(root, 0))
 
@@ -82,8 +83,10 @@ def escape_inert_text(text: str | None) -> str:
     return _STRANGERS_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text or "")))
 
 
-def is_hidden(element: Element) -> bool:
-    return element.get("hidden") is not None or bool(_HIDING_STYLE.search(element.get("style") or ""))
+def is_hidden(element: Element, *, in_word: bool = True) -> bool:
+    """Tell whether an element's attributes hide it. `in_word` counts what only Word and Outlook hide."""
+    style = element.get("style")
+    return element.get("hidden") is not None or bool(style and hides_element(style, in_word=in_word))
 
 
 def clear_hidden(root: Element) -> None:
@@ -91,6 +94,28 @@ def clear_hidden(root: Element) -> None:
     for element in filter(is_hidden, root.xpath(".//*[@hidden or @style]")):
         element.clear(keep_tail=True)
         element.tag = element.tag if element.tag in ("td", "th", "li") else "template"
+    clear_unreadable_text(root)
+
+
+def clear_unreadable_text(root: Element) -> None:
+    """Remove the words without size or colour. Newsletters style their frames so, and reset it inside."""
+    for is_unreadable in (has_no_size, has_no_colour):
+        for start in root.xpath("descendant-or-self::*[@style]"):
+            pending = [start] if is_unreadable(start.get("style")) else []
+            while pending:
+                element = pending.pop()
+                element.text = element.text and " "
+                for child in element:
+                    child.tail = child.tail and " "
+                pending += [child for child in element if _inherits(child, is_unreadable)]
+
+
+def _inherits(element: Element, read_style: Callable[[str], bool | None]) -> bool:
+    if not isinstance(element.tag, str) or element.tag == "table":
+        return False
+    # A style sheet may give a class its own size and colour.
+    has_own_look = any(element.get(name) for name in ("class", "size", "color"))
+    return not has_own_look and read_style(element.get("style", "")) is None
 
 
 class _DocumentConverter(MarkdownConverter):

@@ -7,8 +7,8 @@ from itertools import groupby
 
 from lxml import etree
 
-from pknd.formats.capture.syntax.html import visible_text
-from pknd.formats.capture.syntax.html_documents import is_hidden
+from pknd.formats.capture.syntax.html import visible_text, without_hidden
+from pknd.formats.capture.syntax.html_documents import clear_unreadable_text, is_hidden
 from pknd.formats.capture.syntax.html_markdown import (
     CONTROL_CHARS,
     INVISIBLE_ELEMENTS,
@@ -28,13 +28,6 @@ _DOCUMENT_TAGS = re.compile(r"</(?:html|body)\s*>", re.IGNORECASE)
 _STRUCK_STYLE = re.compile(r"text-decoration[\w-]{0,20}+\s?:[^;]{0,200}line-through", re.IGNORECASE)
 _CODE_STYLE = re.compile(r"font-family\s?:[^;]{0,200}(?:monospace|courier|consolas|menlo)", re.IGNORECASE)
 _KEEPS_LINES_STYLE = re.compile(r"white-space\s?:\s*+pre", re.IGNORECASE)
-_INVISIBLE_STYLE = re.compile(r"(?<![\w-])opacity\s?:\s*+0(?![.\d]*[1-9])", re.IGNORECASE)
-_OUTLOOK_HIDING_STYLE = re.compile(r"mso-hide: *all", re.IGNORECASE)
-_NO_HEIGHT_STYLE = re.compile(r"(?<![\w-])max-height\s?:\s*+0(?![.\d]*[1-9])", re.IGNORECASE)
-_CLIPPING_STYLE = re.compile(r"overflow\s?:\s*+hidden", re.IGNORECASE)
-_FONT_SIZE = re.compile(r"(?<![\w-])font(?:-size)?\s?:\s*+([^;]*+)", re.IGNORECASE)
-_ZERO_SIZE = re.compile(r"0(?![.\d]*[1-9])")
-_RELATIVE_SIZE = re.compile(r"[\d.]++(?:em|%)|inherit", re.IGNORECASE)
 _STRUCK_TAGS = ("s", "del", "strike")
 _PADDING = re.compile("[\u034f\u200b\u200c\xad\ufeff](?:[\\s\u034f\u200b\u200c\xad\ufeff]{3,})")
 """Invisible characters with which newsletters fill the preview in an inbox."""
@@ -66,13 +59,14 @@ def add_html(parent: Element, source: str) -> None:
     # Programs append footers behind the end of the document.
     root = parsed_html(_DOCUMENT_TAGS.sub("", CONTROL_CHARS.sub(" ", source)))
     if root is None:
-        add_plain_text(parent, visible_text(source))
+        add_plain_text(parent, visible_text(without_hidden(source)))
         return
-    _show_what_only_outlook_hides(root)
     for element in list(root.iter()):
-        if not isinstance(element.tag, str) or element.tag in INVISIBLE_ELEMENTS or _is_invisible(element):
+        is_text = isinstance(element.tag, str) and element.tag not in INVISIBLE_ELEMENTS
+        # Newsletters hide their buttons from Outlook alone, which gets a drawing in their place.
+        if not is_text or is_hidden(element, in_word=False):
             _empty(element)
-    _remove_sizeless_text(root)
+    clear_unreadable_text(root)
     for element in root.iter():
         element.text = element.text and _PADDING.sub(" ", CONTROL_CHARS.sub(" ", element.text))
         element.tail = element.tail and CONTROL_CHARS.sub(" ", element.tail)
@@ -99,39 +93,6 @@ def _add_paragraph(parent: Element, lines: list[str]) -> None:
     paragraph = add_element(parent, "p", lines[0])
     for line in lines[1:]:
         add_element(paragraph, "br").tail = CONTROL_CHARS.sub(" ", line)
-
-
-def _show_what_only_outlook_hides(root: Element) -> None:
-    """Newsletters hide their buttons from Outlook alone, which gets a drawing in their place."""
-    for element in root.iter(etree.Element):
-        style, count = _OUTLOOK_HIDING_STYLE.subn("", element.get("style", ""))
-        if count:
-            element.set("style", CONTROL_CHARS.sub(" ", style))
-
-
-def _is_invisible(element: Element) -> bool:
-    style = element.get("style", "")
-    is_collapsed = _NO_HEIGHT_STYLE.search(style) and _CLIPPING_STYLE.search(style)
-    return is_hidden(element) or bool(is_collapsed or _INVISIBLE_STYLE.search(style))
-
-
-def _remove_sizeless_text(root: Element) -> None:
-    """Remove the words whose font has the size 0. Newsletters give it to frames, and reset it within them."""
-    pending = [(root, False)]
-    while pending:
-        element, is_sizeless = pending.pop()
-        sizes = _FONT_SIZE.findall(element.get("style", ""))
-        if sizes and _ZERO_SIZE.match(sizes[-1]):
-            is_sizeless = True
-        elif (sizes and not _RELATIVE_SIZE.match(sizes[-1])) or element.tag == "table":
-            is_sizeless = False
-        elif element.get("class") or element.get("size"):
-            is_sizeless = False  # A style sheet may give it a size.
-        if is_sizeless:
-            element.text = element.text and " "
-            for child in element:
-                child.tail = child.tail and " "
-        pending += [(child, is_sizeless) for child in element if isinstance(child.tag, str)]
 
 
 def _empty(element: Element) -> None:

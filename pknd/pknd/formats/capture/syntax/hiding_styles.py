@@ -1,0 +1,85 @@
+"""The ways in which an element's own `style` attribute hides its words. Style sheets are not read."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from pkn_protocol.patterns import lazy_pattern
+
+_COMMENT = lazy_pattern(r"/\*.*?(?:\*/|\Z)", re.DOTALL)
+_ESCAPE = lazy_pattern(r"\\(?:([0-9a-fA-F]{1,6})\s?|(.))", re.DOTALL)
+_IMPORTANT = lazy_pattern(r"! ?important$")
+_ZERO = r"[+-]?(?:0++(?:\.0*+)?|\.0++)(?:[a-z]{1,4}|%)?(?![\w.%])"
+_OFF_SCREEN = r"-(?:\d{3,}+|[5-9]\d(?=r?em))(?:\.\d++)?[a-z%]{0,3}"
+_HIDING_DECLARATION = lazy_pattern(
+    r"display:none|(?:content-)?visibility:hidden|visibility:collapse"
+    rf"|(?:opacity|scale):{_ZERO}|filter:opacity\( ?{_ZERO} ?\)|transform:.{{0,99}}scale[xy]?\( ?{_ZERO}.*"
+    rf"|clip:rect\((?>[ ,]*+(?:{_ZERO}|1px)){{4}} ?\)|clip-path:inset\( ?(?:50|100)% ?\)"
+    rf"|(?:text-indent|margin-left):{_OFF_SCREEN}"
+)
+_POSITIONED = lazy_pattern(r"position:(?:absolute|fixed|relative)")
+_OUT_OF_VIEW = lazy_pattern(rf"(?:left|right|top):{_OFF_SCREEN}")
+_NO_ROOM = lazy_pattern(rf"(?:max-)?(?:height|width):(?:{_ZERO}|1px)")
+_CLIPPING = lazy_pattern(r"overflow(?:-[xy])?:(?:hidden|clip).*")
+_ZERO_SIZE = lazy_pattern(rf"(?:[a-z]++ ){{0,4}}{_ZERO}")
+_RELATIVE_SIZE = lazy_pattern(r"[\d.]++(?:em|%)|inherit")
+_TRANSPARENT = lazy_pattern(
+    r"transparent|#[0-9a-f]{3}0|#[0-9a-f]{6}00"
+    rf"|(?:rgb|hsl)a?\((?:(?:[^,)]++,){{3}}|[^/)]++/) ?{_ZERO} ?\)"
+)
+
+
+def read_declarations(style: str) -> list[str]:
+    """List a style's declarations as `name:value`, in lower case and without comments or escapes."""
+    text = _ESCAPE.sub(_unescape, _COMMENT.sub(" ", style)).lower()
+    pairs = (declaration.partition(":") for declaration in text.split(";"))
+    return [
+        f"{name.strip()}:{_IMPORTANT.sub('', ' '.join(value.split())).rstrip()}" for name, _, value in pairs
+    ]
+
+
+def _unescape(escape: re.Match[str]) -> str:
+    return escape[2] or chr(min(int(escape[1], 16), 0xFFFD))
+
+
+def hides_element(style: str, *, in_word: bool = True) -> bool:
+    """Tell whether a style hides its element with all that is in it. `in_word` counts `mso-hide` too.
+
+    A later declaration may undo an earlier one, or may be invalid. In doubt the words stay hidden.
+    """
+    declarations = read_declarations(style)
+
+    def has(pattern: re.Pattern[str]) -> bool:
+        return any(map(pattern.fullmatch, declarations))
+
+    return (
+        has(_HIDING_DECLARATION)
+        or (in_word and "mso-hide:all" in declarations)
+        or (has(_NO_ROOM) and has(_CLIPPING))
+        or (has(_POSITIONED) and has(_OUT_OF_VIEW))
+    )
+
+
+def has_no_size(style: str) -> bool | None:
+    """Tell whether a style gives its letters the size 0. None means that they inherit their size."""
+    sizes = list(_values_of(style, "font", "font-size"))
+    if sizes and _ZERO_SIZE.match(sizes[-1]):
+        return True
+    return False if sizes and not _RELATIVE_SIZE.match(sizes[-1]) else None
+
+
+def has_no_colour(style: str) -> bool | None:
+    """Tell whether a style makes its letters transparent. None means that they inherit their colour."""
+    colours = list(_values_of(style, "color"))
+    # A heading may take its colours from its background.
+    if "text" in _values_of(style, "background-clip", "-webkit-background-clip"):
+        return False
+    return bool(_TRANSPARENT.fullmatch(colours[-1])) if colours and colours[-1] != "inherit" else None
+
+
+def _values_of(style: str, *names: str) -> Iterator[str]:
+    for declaration in read_declarations(style):
+        name, _, value = declaration.partition(":")
+        if name in names:
+            yield value

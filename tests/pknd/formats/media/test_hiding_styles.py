@@ -1,0 +1,77 @@
+"""Words that their own element hides stay off every text that pkn makes of HTML, however that is spelled."""
+
+from __future__ import annotations
+
+import warnings
+
+import pytest
+from lxml import etree
+
+from pknd.formats.capture.syntax.html import find_hidden_in_html, visible_text, without_hidden
+from pknd.formats.capture.syntax.html_documents import markdown_of_document
+from pknd.formats.media.mails.bodies import add_html
+
+with warnings.catch_warnings(action="ignore"):  # trafilatura's downloader lacks an extra that pkn never uses.
+    from pknd.formats.media.articles import read_article
+
+HIDING = [
+    "hidden",
+    "HIDDEN=''",
+    *(
+        f'style="{style}"'
+        for style in (
+            *("display:none", "font-size:11pt;display:\r\nnone", "DISPLAY\t:\tNone ! important"),
+            *("display:/* a;b */none", r"displ\61y:\6e one", "display&#58;n&#111;ne"),
+            *("visibility : hidden", "visibility:collapse", "content-visibility:hidden"),
+            *("opacity:0", "opacity:.00", "opacity: 0%", "filter:opacity(0)", "transform:scale(0)"),
+            *("max-height:0;overflow:hidden", "overflow-y:clip;height:0px", "clip:rect(0, 0, 0, 0)"),
+            *("position:absolute;left:-9999px", "text-indent:-999em", "clip-path:inset(100%)"),
+            *("font-size:0", "font-size\n:\n0.0pt", "font:bold 0/0 a"),
+            *("color:transparent", "color:rgba(0, 0, 0, 0)", "color:rgb(1 2 3 / 0%)", "color:#fff0"),
+        )
+    ),
+]
+SHOWING = [
+    f'style="{style}"'
+    for style in (
+        *("display:block", "border:none;overflow:hidden", "--display:none"),
+        *("opacity:0.5", "font-size:0.8em", "height:0", "line-height:0;overflow:hidden", "left:-9999px"),
+        *("margin-left:-18pt", "background-color:transparent", "color:rgb(0,0,0)", "color:#000"),
+        *("color:transparent;background-clip:text", "transform:scale(0.9)"),
+    )
+]
+PROSE = "".join(f"<p>On day {day} the water stood above the mark at the pier.</p>" for day in range(9))
+
+
+def mail_text(html):
+    add_html(body := etree.Element("div"), html)
+    return "".join(body.itertext())
+
+
+READERS = {
+    "mail": mail_text,
+    "converted file": markdown_of_document,
+    "saved page": lambda html: read_article(html.encode(), "https://example.org/").decode(),
+    "feed entry, or a page without an article": lambda html: visible_text(without_hidden(html)),
+}
+
+
+@pytest.mark.parametrize("reader", READERS)
+def test_a_text_has_only_the_words_that_show(reader):
+    def shows(attribute):
+        span = f"<span {attribute}>Our margin is <b>forty</b> percent of the price.</span>"
+        text = READERS[reader](f"<article>{PROSE}<p>The glaze is ready. {span} Come soon.</p></article>")
+        assert "glaze is ready" in text and "Come soon" in text
+        return "margin" in text or "forty" in text
+
+    assert [attribute for attribute in (*HIDING, *SHOWING) if shows(attribute)] == SHOWING
+
+
+def test_a_file_with_such_words_counts_as_having_hidden_content():
+    found = [attribute for attribute in (*HIDING, *SHOWING) if find_hidden_in_html(f"<p {attribute}>Pay</p>")]
+    assert found == HIDING
+
+
+def test_a_page_that_waits_for_its_script_keeps_its_article():
+    page = f'<p>Loading</p><div hidden id="S:0"><article>{PROSE}</article></div><script>show()</script>'
+    assert "On day 8" in READERS["saved page"](page)
