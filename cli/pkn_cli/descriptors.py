@@ -21,10 +21,19 @@ _DESCRIPTOR_PATH_PATTERN = re.compile(
 _MAX_SYMLINKS = 8
 
 
+def absolute_path(path: str) -> str:
+    """Return the absolute path of what the system would open. Only links before a `..` are resolved."""
+    parts = Path(path).parts
+    if ".." in parts:
+        last_up = len(parts) - parts[::-1].index("..")
+        path = str(Path(os.path.realpath(Path(*parts[:last_up])), *parts[last_up:]))
+    return os.path.abspath(path)  # noqa: PTH100
+
+
 def is_descriptor(path: str) -> bool:
     """Tell whether a path names a file descriptor of this process, also through symbolic links."""
     for _ in range(_MAX_SYMLINKS):
-        path = os.path.abspath(path)  # noqa: PTH100 - one link at a time
+        path = absolute_path(path)
         if _DESCRIPTOR_PATH_PATTERN.fullmatch(path):
             return True
         try:
@@ -42,7 +51,7 @@ def path_for_daemon(path: str, *, hint: str = "name a file") -> str:
     """
     if is_descriptor(path):
         raise Failure("not-a-file", f"'{path}' is a stream of this command, which pknd cannot open", hint)
-    return os.path.abspath(path)  # noqa: PTH100
+    return absolute_path(path)
 
 
 def output_path_for_daemon(path: str) -> str:

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pkn_cli.client import read
 from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
+from pkn_cli.descriptors import absolute_path
 from pkn_cli.failures import ReportedFailure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
@@ -29,7 +30,7 @@ _MAX_STAYING_LINES = 30
 
 def change_folder_readers(app: App, folder: str, audience: str, *, yes: bool) -> None:
     """Give a folder of the user's tree, or an imported folder on disk, other readers."""
-    path = os.path.abspath(folder) if os.path.isdir(folder) and folder != "/" else None  # noqa: PTH100, PTH112
+    path = absolute_path(folder) if os.path.isdir(folder) and folder != "/" else None  # noqa: PTH112
     request = FolderReadersRequest(audience, folder, path, confirmed=yes)
     should_ask = not yes and can_ask()
     if should_ask:

@@ -4,8 +4,8 @@ A line number has at most three digits, and an item's reference has at least fou
 cannot be confused.
 
 The full ids of the last list are saved in the home folder, in one file for each terminal. A list that goes to
-a pipe or a file has no line numbers. After a search, a second file has the positions of the passages. Neither
-has any words.
+a pipe or a file has no line numbers, and a search that goes there ends those of the last list. After a
+search, a second file has the positions of the passages. Neither has any words.
 """
 
 from __future__ import annotations
@@ -76,7 +76,12 @@ def remember_hits(home: Path, ids: Sequence[str], hits: Sequence[Hit]) -> None:
     positions = {
         hit.id: [*filter(None, (_position_of(hit), *map(_position_of, hit.further_passages)))] for hit in hits
     }
-    _save_list(home, _ITEM_LIST_KIND, ids, positions)
+    if _save_list(home, _ITEM_LIST_KIND, ids, positions) or not ids:
+        return
+    # Results have their ranks in a pipe too. Nobody knows whether they reach the screen, or in which order.
+    if terminal := _terminal_name(sys.stdin, sys.stderr):
+        with suppress(FileNotFoundError):
+            (home / _SAVED_LISTS_FOLDER / terminal).unlink()
 
 
 def positions_in(home: Path, version: str) -> list[Position]:
@@ -155,7 +160,7 @@ def _id_at_line(home: Path, number: str, kind: str) -> str:
     except (OSError, UnicodeError):
         raise Failure(
             "no-list",
-            f"there is no line {number}: this terminal has shown no list yet",
+            f"there is no line {number}: this terminal has shown no list yet, or a search went into a pipe",
             f"to get one: {typed(_LIST_COMMANDS[kind])}",
         ) from None
     if int(number) > len(ids):

@@ -14,6 +14,7 @@ import click
 
 from pkn_cli.confirmation import confirm, send_with_confirmation
 from pkn_cli.context import App
+from pkn_cli.descriptors import absolute_path
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, count, format_time, size
 from pkn_cli.output.command_hints import typed
@@ -47,7 +48,7 @@ def parse_mailbox_place(text: str) -> MailboxPlace:
     if not text:
         raise click.UsageError("the mailbox's place is empty; give a folder or an address")
     if "://" not in text:
-        return MailboxPlace(os.path.abspath(os.path.expanduser(text)))  # noqa: PTH100, PTH111
+        return MailboxPlace(absolute_path(os.path.expanduser(text)))  # noqa: PTH111
     user, password = os.environ.get(USER_VARIABLE, ""), os.environ.get(PASSWORD_VARIABLE, "")
     with suppress(ValueError):  # The daemon says what is wrong with it.
         if (parts := urlsplit(text)).password:

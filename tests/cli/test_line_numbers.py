@@ -89,6 +89,20 @@ def test_a_number_means_what_stood_in_that_line(shell: Shell, daemon: FakeDaemon
         assert "Second, whole" in shown, shown
 
 
+def test_a_rank_of_a_piped_search_never_means_a_line_of_an_older_list(
+    shell: Shell, daemon: FakeDaemon
+) -> None:
+    hit = replace(HIT, id=_SECOND, item=_SECOND, title="Second")
+    daemon.stream(
+        "POST",
+        "/v1/query",
+        {"event": "final", "result": to_json(QueryResult("drag", True, 1, 1, 1, 2.5, (hit,)))},
+    )
+    for redirection in ("| cat", "2>&1 | cat", "> /dev/null"):
+        shown = shell(f"pkn list; pkn query drag {redirection}; pkn show 1")
+        assert "First, whole" not in shown and "there is no line 1" in shown
+
+
 def test_numbers_stay_in_their_terminal(shell: Shell) -> None:
     assert "First, whole" in shell("pkn list; pkn show 1")
     assert "this terminal has shown no list yet" in shell("pkn show 1")

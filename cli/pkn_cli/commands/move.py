@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -12,19 +13,23 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.failures import ReportedFailure
+from pkn_cli.failures import Failure, ReportedFailure
 from pkn_cli.folder_advice import advising_folder_move
 from pkn_cli.folder_readers import change_folder_readers
+from pkn_cli.line_numbers import is_line_number, item_at_line
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.readers import change_readers
+from pkn_cli.readers import change_readers, change_readers_of_several
 from pkn_cli.work import run_with_progress
 from pkn_protocol.control.collections import MOVE, MoveRequest, MoveSummary
+from pkn_protocol.control.items import ITEM, ItemDetail, ShowOptions
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.references import without_address
+from pkn_protocol.control.summaries import ITEMS, ListFilter
 
 
 @command(
@@ -36,16 +41,16 @@ from pkn_protocol.control.readers import ReadersRequest
         "pkn move hr/ people --team aero",
         "pkn move hr/ --title 'People and pay' --team aero",
         "pkn move h2kq7xmv3a --to aero",
-        "pkn move h2kq7xmv3a --to private",
+        "pkn move h2kq7xmv3a Expenses --to private",
         "pkn move finance/ --to private",
         "pkn move ~/notes/ --to trusted",
         "pkn move hr/ --team aero --to managers",
     ],
 )
 @click.argument("item", metavar="ITEM|FOLDER/")
-@click.argument("path", required=False)
+@click.argument("further", metavar="[PATH|ITEM...]", nargs=-1)
 @click.option("--title", metavar="T", help="Show FOLDER/ under this title; an empty one removes it.")
-@click.option("--folder", metavar="PATH", help="The same as PATH.")
+@click.option("--folder", metavar="PATH", help="The new folder, also with --to.")
 @click.option("--before", metavar="ITEM|FOLDER/", help="Put it before this item or folder in the tree.")
 @click.option("--after", metavar="ITEM|FOLDER/", help="Put it after this item or folder in the tree.")
 @click.option("--first", is_flag=True, help="Put it first in its folder, after the front page.")
@@ -58,7 +63,7 @@ from pkn_protocol.control.readers import ReadersRequest
 )
 @options.yes("With --to: do it without asking, also for more readers.")
 @click.option("--kind", type=click.Choice(options.KINDS), help="With --to: its new kind, such as page.")
-def move(app: App, item: str, path: str | None, folder: str | None, **option_values: Any) -> None:
+def move(app: App, item: str, further: tuple[str, ...], folder: str | None, **option_values: Any) -> None:
     """Move an item or folder, or change who can read it.
 
     PATH is the item's new folder, or the folder's new path; / is the top. Name a folder with a slash at its
@@ -66,22 +71,26 @@ def move(app: App, item: str, path: str | None, folder: str | None, **option_val
 
     --to gives your own item other readers, with its attachments. It gets a new reference, and the old one
     leads there. You first read what happens to old versions and comments; neither gets more readers.
-    An admin of two teams can move any page or folder from one into the other.
+    With --to, all arguments are items, and --folder names their new folder. An admin of two teams can move
+    any page or folder from one into the other.
 
     Your own FOLDER/, in the tree or on disk, gets other readers by one plan, and its later files get them
     too. More readers get only what a fresh import would share: drafts, exports, files that pkn cannot show
     and items that you narrowed by hand stay, and are named.
     """
-    if path is not None and folder is not None:
-        raise click.UsageError("give only one of PATH and --folder")
+    if option_values["audience"] is None and further:
+        if len(further) > 1 or folder is not None:
+            raise click.UsageError("give one new folder, as PATH or with --folder; several items need --to")
+        folder, further = further[0], ()
     if option_values["title"] is not None and not item.endswith("/"):
         raise click.UsageError(f"--title needs a folder; {typed('edit ITEM --title TITLE')} renames an item")
-    _move_item(app, item, folder=folder if path is None else path, **option_values)
+    _move_item(app, item, further, folder=folder, **option_values)
 
 
 def _move_item(
     app: App,
     item: str,
+    further_items: Sequence[str],
     *,
     folder: str | None,
     audience: str | None,
@@ -103,6 +112,8 @@ def _move_item(
     if audience is not None:
         if move_request.title or positions:
             raise click.UsageError("--to goes only with --kind and --folder: move it in two steps")
+        if further_items and item.endswith(("/", os.sep)):
+            raise click.UsageError("with --to, a folder stands alone; --folder names a team's new folder")
         if item.endswith(("/", os.sep)) and move_request.circle is None:
             if flags := [
                 name for name, value in (sharing_flags | {"kind": kind, "folder": folder}).items() if value
@@ -114,13 +125,43 @@ def _move_item(
             audience, Kind(kind) if kind else None, folder, confirmed=yes, **sharing_flags
         )
         with advising_folder_move(item, audience):
-            change_readers(app, item, request, move_request.circle)
+            if further_items:
+                change_readers_of_several(app, _find_items(app, item, further_items), request)
+            else:
+                change_readers(app, item, request, move_request.circle)
     elif flags := [name for name, value in (sharing_flags | {"kind": kind}).items() if value]:
         raise click.UsageError(f"--{flags[0]} needs --to")
     elif move_request == MoveRequest(None, circle=move_request.circle):
         raise click.UsageError("name a new folder, or give --title, --before, --after, --first or --to")
     else:
         _move_in_tree(app, item, move_request)
+
+
+def _find_items(app: App, first: str, further: Sequence[str]) -> list[ItemDetail]:
+    items = [app.client.call(ITEM.of(first), ShowOptions(fetch=False))]
+    for word in further:
+        item = _find_unmistakable_item(app, word)
+        if item is None:
+            raise click.UsageError(
+                f"{word!r} could be a folder: give a folder with --folder, and an item by its reference"
+            )
+        items.append(item)
+    return list({item.item: item for item in items}.values())
+
+
+def _find_unmistakable_item(app: App, word: str) -> ItemDetail | None:
+    """Look up an item, unless the word could mean a folder, as it would without --to."""
+    reference = item_at_line(app.home, word) if is_line_number(word) else without_address(word)
+    if "/" in reference or app.client.call(ITEMS, ListFilter(folder=reference, limit=1)).items:
+        return None
+    try:
+        item = app.client.call(ITEM.of(reference), ShowOptions(fetch=False))
+    except Failure as failure:
+        if failure.code in ("no-such-item", "bad-reference"):
+            return None
+        raise
+    is_inexact_title = item.title != word and item.title.casefold() == word.casefold()
+    return None if is_inexact_title else item
 
 
 def _move_in_tree(app: App, target: str, request: MoveRequest) -> None:

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
-
 import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.descriptors import absolute_path
 from pkn_cli.output.amounts import count
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.folders import UNFOLLOW, UnfollowRequest
@@ -24,7 +23,7 @@ def unfollow(app: App, folder: str) -> None:
 
     Its items stay as they are, and later changes are no longer published. pkn retract takes items back.
     """
-    path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
+    path = absolute_path(folder)
     unfollowed = app.call_for_result(UNFOLLOW, UnfollowRequest(path))
     app.say(
         f"{sanitized(unfollowed.path)} is no longer followed; {count(unfollowed.files, 'item')} from it stay"
