@@ -24,7 +24,7 @@ def test_with_new_readers_all_arguments_of_move_are_items(anna):
     done = anna.pkn("move", pay, offers, "Leave", pay, "--to", "private", "--folder", "hr", "--yes")
     assert [item["title"] for item in done["moved"]] == ["Pay", "Offers", "Leave"]
     assert places(anna) == dict.fromkeys(("Pay", "Offers", "Leave"), ("private", "/hr")) | {
-        "Rota": ("trusted", None)
+        "Rota": ("trusted", "/")
     }
 
 
