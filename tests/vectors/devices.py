@@ -12,6 +12,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.membership import Membership
 from pkn_protocol.records.settings import sign_setting
 from pkn_protocol.records.signing import Ed25519Key
+from tests.support.rosters import changed_membership, membership_fields
 from tests.vectors.recovery import AUTHOR, DEVICE, FRIEND, TIME
 
 SECOND = Ed25519Key.from_seed(b"second of vectors".ljust(32, b"."))
@@ -32,11 +33,11 @@ def files() -> dict[str, Any]:
             (petname, b"Vera", DEVICE, 3),
         )
     ]
-    first = Membership().changed((), [friend], TIME)
+    first = changed_membership(Membership(), (), [friend], TIME)
     rosters = [
         {
             "members": b"".join(one + bytes(2) for one in after),
-            **first.changed([friend], after, time).fields(after),
+            **membership_fields(changed_membership(first, [friend], after, time), after),
         }
         for after, time in (([friend], TIME), ([], TIME + 1), (sorted((friend, newcomer)), TIME + 2))
     ]

@@ -48,12 +48,13 @@ from pkn_protocol.records.model import (
     Vouch,
 )
 from pkn_protocol.records.payload import BLOCK_BYTES, ManifestEntry, build_tree, seal_chunk
-from pkn_protocol.records.rosters import named_circle, seal_roster
+from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.records.sources import source_hash_of_copy
 from pkn_protocol.records.targets import ITSELF, NOWHERE, link_key, pack_targets
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
+from tests.support.rosters import seal_roster
 from tests.vectors import (
     admins,
     channel,

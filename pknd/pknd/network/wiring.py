@@ -77,6 +77,7 @@ from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import IngestResult
 from pknd.network.sync.leads import LeadKeeper
 from pknd.network.sync.marks import MarkKeeper
+from pknd.network.sync.roster_conversion import RosterConversion
 from pknd.network.sync.service import Sync
 from pknd.social.circles.control.roles import RoleCommands
 from pknd.social.circles.control.service import CircleService
@@ -153,6 +154,7 @@ class NetworkServices:
         self.marks = MarkKeeper(env, people, self.sync, self.background_writes.begin)
         self.leads = LeadKeeper(env, people, self.sync)
         self.changes = ChangeExchange(env, people, self.channel)
+        self.roster_conversion = RosterConversion(env, people, self.channel, self.sync, self.changes)
         self.blocks = BlockProvider(env, self.sync.may_see)
         self.receipts = Receipts(env, people, self.sync.may_see)
 
@@ -384,7 +386,6 @@ class NetworkServices:
             notify_admins=self.seats.notify_admins,
             ask_for_copies=self.receipts.retry_now,
             ingest_unread=self.mailboxes.ingest_unread,
-            clock_warnings=self.clocks.refusal_warnings,
         )
         # Upward: the list of devices shows which are connected, and a removal is sent to peers.
         self.devices = Devices(env, self.channel.is_connected)
@@ -415,6 +416,7 @@ class NetworkServices:
             "join": writing_loop(self._people, self.joining.run),
             "own servers": writing_loop(self._people, self.invitations.servers.run),
             "changes": self.changes.run,
+            "rosters": writing_loop(self._people, self.roster_conversion.run),
             "mailboxes": self.mailboxes.run,
             "parcels": self.keeper.run,
             "delivery marks": self.courier.run,

@@ -82,11 +82,10 @@ class OwnRecords:
         self.to_announce: list[Record] = []
         """The stored records as peers get them. The caller announces them after the commit."""
 
-    def store(self, record: Record, key: EpochKey | None = None, *, now: int | None = None) -> IngestOutcome:
-        """Store a record, sealed with `key` if it has an audience. `now` replaces the clock's time."""
+    def store(self, record: Record, key: EpochKey | None = None) -> IngestOutcome:
+        """Store a record, sealed with `key` if it has an audience."""
         sealed = self._seal(IncomingRecord(record), key)
-        time = self._env.now() if now is None else now
-        outcome = ingest(self._db, sealed.record, now=time, inner=sealed.inner, near=self._near)
+        outcome = ingest(self._db, sealed.record, now=self._env.now(), inner=sealed.inner, near=self._near)
         self._accept(sealed, outcome)
         return outcome
 

@@ -13,7 +13,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
 from pkn_protocol.control.invitations import JoinState
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
+from pkn_protocol.records.rosters import ROSTER_FIELD
 from pknd.base.errors import DomainError
 from pknd.social.circles.single_owner.rosters import ingest_rosters
 from pknd.social.trust.own_circles import sign_grants
@@ -22,6 +22,7 @@ from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, key, meet, readable, write
 from tests.support.office import Office, can_open, circles, invite, join, open_office
+from tests.support.rosters import seal_roster
 from tests.support.settling import settle
 from tests.support.titles import titles
 

@@ -13,9 +13,9 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.circles import open_grant
 from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.records.ids import DeviceId, did_key
-from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
+from pkn_protocol.records.rosters import ROSTER_FIELD
 from pknd.base.errors import DomainError
-from pknd.social.circles.single_owner.key_rotation import rotate_circle_keys
+from pknd.social.circles.key_rotation import rotate_circle_keys
 from pknd.social.circles.single_owner.rosters import ingest_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.records.lookup import records_of_kind
@@ -24,6 +24,7 @@ from tests.support.forging import key_of
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
 from tests.support.people import Person
+from tests.support.rosters import seal_roster
 from tests.support.settling import settle
 from tests.support.sharing import keys_at, note
 from tests.support.titles import titles

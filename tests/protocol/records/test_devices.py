@@ -20,6 +20,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.membership import MAX_MEMBERS, Membership, mark, merged_members, read_membership
 from pkn_protocol.records.settings import OwnSetting, own_setting, sign_setting
 from pkn_protocol.records.signing import Ed25519Key
+from tests.support.rosters import changed_membership
 
 VECTORS = json.loads((Path(__file__).parents[2] / "vectors/devices.json").read_text())
 AUTHOR, DEVICE = (
@@ -78,7 +79,10 @@ def test_the_owners_last_word_on_each_person_counts(acts: list[tuple[int, Author
     for time, (device, person, has_met) in enumerate(acts, 1):
         before, membership = merged_members(rosters) if has_met else held[device]
         after = dict.fromkeys(before.keys() ^ {person}, 0)
-        held[device], wished[person] = (after, membership.changed(before, after, time)), person in after
+        held[device], wished[person] = (
+            (after, changed_membership(membership, before, after, time)),
+            person in after,
+        )
         rosters.append(held[device])
     merged = merged_members(rosters)
     assert set(merged[0]) == {person for person, is_in in wished.items() if is_in}
@@ -86,21 +90,15 @@ def test_the_owners_last_word_on_each_person_counts(acts: list[tuple[int, Author
 
 
 def test_a_departure_that_no_longer_fits_does_not_bring_a_member_back() -> None:
-    first = last = Membership().changed((), PEOPLE[:1], 1)
+    first = last = changed_membership(Membership(), (), PEOPLE[:1], 1)
     for number in range(1, len(PEOPLE)):
-        last = last.changed([PEOPLE[number - 1]], [PEOPLE[number]], number + 1)
+        last = changed_membership(last, [PEOPLE[number - 1]], [PEOPLE[number]], number + 1)
     assert merged_members([({PEOPLE[0]: 0}, first), ({PEOPLE[-1]: 0}, last)]) == ({PEOPLE[-1]: 0}, last)
 
 
 def test_a_setting_that_comes_again_is_no_change() -> None:
     setting = sign_setting("config/lang", b"de", author=ME, device_key=DEVICE, time=1, after=None)
     assert not setting.follows(setting)
-
-
-def test_a_change_of_members_keeps_the_times_of_those_who_stay() -> None:
-    ann, ben, cat = PEOPLE[:3]
-    changed = Membership().changed([], [ann, ben], 1).changed([ann, ben], [ann, cat], 2)
-    assert changed == Membership({ann: 1, cat: 2}, {mark(ben): 2})
 
 
 @pytest.mark.parametrize(("left", "stays"), [(4, True), (5, False)])

@@ -16,7 +16,6 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.membership import Membership, mark
 from pkn_protocol.records.model import Grant, Record, Unknown
 from pkn_protocol.records.rosters import (
-    MAX_MEMBERS,
     ROSTER_FIELD,
     Roster,
     is_circle_name,
@@ -24,9 +23,9 @@ from pkn_protocol.records.rosters import (
     named_circle,
     named_circles,
     open_roster,
-    seal_roster,
 )
 from pkn_protocol.records.signing import Ed25519Key
+from tests.support.rosters import seal_roster
 
 OWNER, ANN, BEN, CAT = (AuthorId(bytes((n,)) * 32) for n in range(1, 5))
 DEVICE = Ed25519Key.from_seed(b"d" * 32)
@@ -115,18 +114,6 @@ def test_some_names_are_none(name: str) -> None:
     assert not is_circle_name(name)
 
 
-def test_the_largest_roster_fits_into_a_grant() -> None:
-    members = {AuthorId(bytes((n,)) * 32): 65535 for n in range(MAX_MEMBERS)}
-    body = Grant(FIRST.tag, FIRST.epoch_id, (b"x" * 80,) * 128, b"e" * 2088, 9)
-    times = Membership().changed([AuthorId(bytes((n, 0)) * 16) for n in range(1, 51)], members, 2**47)
-    roster = seal_roster(
-        "g" * 32, 65535, members, owner=OWNER, epoch=FIRST, nonce=b"n" * 24, membership=times
-    )
-    replaces = tuple(Cid(b"\x01\x71\x12\x20" + bytes((n,)) * 32) for n in range(16))
-    extra: dict[str, Value] = {ROSTER_FIELD: roster}
-    sign_record(author=OWNER, key=DEVICE, time=2**47, kind="grant", body=body, replaces=replaces, extra=extra)
-
-
 @pytest.mark.parametrize("times", [Membership(), Membership({ANN: 5}), Membership(left={mark(BEN): 6})])
 def test_members_read_when_people_joined_and_left(times: Membership) -> None:
     box = seal_roster("garden", 0, {ANN: 0}, owner=OWNER, epoch=FIRST, nonce=b"n" * 24, membership=times)
@@ -144,15 +131,6 @@ def test_a_circle_is_forked_when_its_last_roster_misses_a_change() -> None:
     assert (set(alone.members), alone.is_forked) == ({BEN}, False)
     assert (set(both.members), both.is_forked) == ({ANN, BEN}, True)
     assert both.has_epoch_ended(both.last.tag) and not alone.has_epoch_ended(alone.last.tag)
-
-
-@pytest.mark.parametrize(
-    ("name", "number", "count"), [("a/b", 0, 0), ("a", 65536, 0), ("a", 0, MAX_MEMBERS + 1)]
-)
-def test_a_roster_that_nobody_could_read_is_not_written(name: str, number: int, count: int) -> None:
-    members = {AuthorId(bytes((n,)) * 32): 0 for n in range(count)}
-    with pytest.raises(ValueError, match="cannot be written"):
-        seal_roster(name, number, members, owner=OWNER, epoch=FIRST, nonce=b"n" * 24)
 
 
 def test_a_roster_counts_only_in_a_grant_of_its_epoch() -> None:

@@ -42,8 +42,7 @@ from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.circles.control.section_checks import check_allows_links
 from pknd.social.circles.members.reader_links import add_reader_link, is_reader_invitation
 from pknd.social.circles.members.seats import is_invitation_suspended
-from pknd.social.circles.membership import find_managed_circle, stored_membership
-from pknd.social.circles.teams.team_membership import TeamMembership
+from pknd.social.circles.membership import find_managed_circle, managed_team, stored_membership
 from pknd.social.people.petnames import validate_petname
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
@@ -59,6 +58,7 @@ from pknd.storage.store.social.invitations import (
     set_invitation_circle,
     set_invitation_devices,
 )
+from pknd.storage.store.social.teams import known_circle
 
 DEFAULT_MINUTES = 7 * 24 * 60
 MAX_MINUTES = 366 * 24 * 60
@@ -191,11 +191,9 @@ class InvitationService:
         def store(db: sqlite3.Connection) -> SavedInvitation:
             saved = self._save_new(db, text, request.petname or None)
             set_invitation_devices(db, saved.number, host=host, origin=None)
-            if members := stored_membership(db, request.circle or None):
-                is_in_log = request.reader or isinstance(members, TeamMembership)
-                basis = None if is_in_log else members.add_invitation(db, self._env, saved)
-                saved = replace(saved, circle=request.circle, basis=basis)
-                set_invitation_circle(db, saved.number, request.circle, basis)
+            if request.circle:
+                saved = replace(saved, circle=request.circle)
+                set_invitation_circle(db, saved.number, request.circle)
             return replace(saved, host=host)
 
         return await self._env.store.write(store)
@@ -306,12 +304,14 @@ class InvitationService:
 
         def store_invitation(db: sqlite3.Connection) -> SavedInvitation:
             saved = self._save_new(db, write_invitation(content), petname)
-            if circle is not None and (members := stored_membership(db, circle)):
+            if circle is not None and (known := known_circle(db, circle)):
+                members = managed_team(db, self._env, known)
                 if reader:
-                    records.extend(add_reader_link(db, self._env, members, saved))
-                basis = None if reader else members.add_invitation(db, self._env, saved)
-                saved = replace(saved, circle=circle, basis=basis)
-                set_invitation_circle(db, saved.number, circle, saved.basis)
+                    records.extend(add_reader_link(db, self._env, members.team, saved))
+                else:
+                    members.add_invitation(db, self._env, saved)
+                saved = replace(saved, circle=circle)
+                set_invitation_circle(db, saved.number, circle)
             return saved
 
         invitation = await self._announce_change(await self._env.store.write(store_invitation))

@@ -34,8 +34,7 @@ from pknd.network.mailbox.box import MAX_LISTED, ROUND_INTERVAL_SECONDS, Mailbox
 from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
-from pknd.social.circles.control.commands import reload_circle
-from pknd.social.circles.membership import find_managed_circle, membership
+from pknd.social.circles.membership import find_managed_circle, managed_team
 from pknd.social.circles.teams.team_membership import confirmation_error, conflict_error
 from pknd.social.circles.teams.team_writer import TeamWriter
 from pknd.social.trust.audiences import find_circle, match_circles
@@ -415,7 +414,7 @@ class MailboxService:
         move = [acts.SetMailbox(hint, moves=True)] if moves else []
 
         def write_change(db: sqlite3.Connection) -> list[Record]:
-            membership(reload_circle(db, circle)).as_team(db, self._env)
+            managed_team(db, self._env, circle)
             return TeamWriter(db, self._env, circle.id).finish(*move, acts.SetMailbox(hint))
 
         await self._people.on_circles_changed(await self._env.store.write(write_change))

@@ -159,18 +159,6 @@ class ClockMonitor:
             f"{alerts[0].text}{', so others may see your work late' if offset > 0 else ''}; {alerts[0].next}"
         )
 
-    def refusal_warnings(self, people: Collection[AuthorId]) -> list[str]:
-        """List a warning for each device of `people` whose clock is far behind this machine's.
-
-        Such a device refuses this machine's new records, because they seem to be dated in the future.
-        """
-        return [
-            f"the clock of {self._device_label(device)} is {_describe_offset(-offset)} this one;"
-            " it ignores this change until the wrong clock is corrected"
-            for device, offset in self._offsets().items()
-            if offset > REFUSED_AHEAD_MS and self._author_of(device) in people
-        ]
-
     def _offsets(self) -> dict[DeviceId, int]:
         """Measure how far this machine's clock is ahead of the clock of each connected device.
 

@@ -1,4 +1,4 @@
-"""Access to the members of both kinds of circle: with one owner, or with several admins (a team)."""
+"""Access to the members of both kinds of circle: with a log, or with the rosters of one owner."""
 
 from __future__ import annotations
 
@@ -7,22 +7,29 @@ import sqlite3
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.social.circles.single_owner.roster_membership import RosterMembership
+from pknd.social.circles.teams.conversion import as_team
 from pknd.social.circles.teams.sections import read_stale_members
 from pknd.social.circles.teams.team_membership import TeamMembership
 from pknd.social.trust.audiences import find_circle
 from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
 from pknd.storage.store.social.teams import known_circle
 
 Membership = RosterMembership | TeamMembership
 """Operations on the members of either kind of circle.
 
-The two classes in this union have the same methods, which `TeamMembership` documents.
+`TeamMembership` documents the common methods. It alone can change the members: see `managed_team`.
 """
 
 
 def membership(circle: AnyCircle) -> Membership:
-    """Return the member operations that fit the kind of circle: one owner, or several admins."""
+    """Return the member operations that fit the kind of circle."""
     return TeamMembership(circle) if isinstance(circle, LogCircle) else RosterMembership(circle)
+
+
+def managed_team(db: sqlite3.Connection, env: Environment, circle: AnyCircle) -> TeamMembership:
+    """Return the operations that change a circle which the user manages. Its rosters become a log first."""
+    return TeamMembership(as_team(db, env, known_circle(db, circle.id) or circle))
 
 
 def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membership | None:

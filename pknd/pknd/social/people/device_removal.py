@@ -20,7 +20,9 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.facts import Progress
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.social.circles.single_owner.key_rotation import rotate_circle_keys
+from pknd.social.circles.key_rotation import rotate_circle_keys
+from pknd.social.circles.members.expulsions import expel
+from pknd.social.circles.members.seats import managed_circle
 from pknd.social.circles.teams.team_upkeep import find_intruders, save_device_loss
 from pknd.social.people.devices import Devices, find_device
 from pknd.social.people.removal_plan import Cutoff, RemovalPlan, choose_cutoff, plan_removal
@@ -209,18 +211,23 @@ class DeviceRemoval:
         # Ingesting deletes nothing in a home that once had this key.
         delete_void_records(db, me, device)
         restore_state(db, me, decryption_keys, now=now)
-        return plan, own_records.to_announce + rotate_circle_keys(db, env, roster_intruders)
+        written = list(own_records.to_announce)
+        for audience, intruders in roster_intruders.items():
+            if intruders and (circle := managed_circle(db, me, audience)):
+                written += expel(db, env, circle, intruders)
+        return plan, written + rotate_circle_keys(db, env)
 
 
 def _find_roster_intruders(db: sqlite3.Connection, void_ids: Collection[Cid]) -> dict[str, set[AuthorId]]:
     """Find the people whom a thief added to circles, and return them by circle id.
 
     `void_ids` are the lost device's invalid records, which include the rosters (member lists) that added
-    these people. Discarding those rosters is not enough, since later rosters may have copied their members.
+    these people. Discarding those rosters is not enough, since later rosters or the log may have copied them.
     """
     members: dict[str, set[AuthorId]] = defaultdict(set)
     added_people_by_circle: dict[str, set[AuthorId]] = defaultdict(set)
-    for roster in rosters(db):
+    # A roster that repeats the log adds nobody.
+    for roster in (roster for roster in rosters(db) if not roster.changes):
         if roster.id in void_ids:
             added_people_by_circle[roster.circle] |= roster.members.keys() - members[roster.circle]
         else:

@@ -17,14 +17,9 @@ from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import ComputerRemoved, DomainError
 from pknd.base.listeners import Listeners
+from pknd.social.circles.key_rotation import devices_needing_rotation, rotate_circle_keys
 from pknd.social.circles.members.admin_rights import find_new_admins, grant_admin_rights
-from pknd.social.circles.single_owner.key_rotation import devices_needing_rotation, rotate_circle_keys
-from pknd.social.circles.single_owner.rosters import (
-    circles_needing_repair,
-    grant_to_new_devices,
-    remove_from_circles,
-    repair_circles,
-)
+from pknd.social.circles.members.expulsions import circles_to_expel_from, expel_blocked
 from pknd.social.people.earlier_items import queue_newest_as_news, summarise_trusted_items, trust_end_time
 from pknd.social.people.identity import RecordWriter
 from pknd.social.people.petnames import (
@@ -68,6 +63,7 @@ from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.leads import plan_lead_hiding, update_hidden_leads
 from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import (
+    blocked_people,
     current_vouch,
     devices_of,
     forget_opinion,
@@ -145,8 +141,8 @@ class People:
         """Rebuild the view from the store.
 
         Call this after the user has changed something, and when vouches or profiles have arrived. Before the
-        view is rebuilt, keys that a removed device knows are rotated, and conflicting member lists are
-        repaired.
+        view is rebuilt, keys that a removed device knows are rotated, and blocked people leave the
+        teams that the user alone manages.
         """
         me = self._env.keys.author
         max_disk = self._max_disk()
@@ -155,12 +151,17 @@ class People:
             view = read_view(db, me, max_disk=max_disk, now=self._env.now(), earlier=self.view)
             return with_leads(db, view, self.give_leads, self._env.now())
 
+        def has_blocked_members(db: sqlite3.Connection) -> bool:
+            blocked = blocked_people(db)
+            return bool(blocked and circles_to_expel_from(db, me, blocked))
+
         old_network = self.view.trust_network
         grants: list[Record] = []
         if await self._env.store.read(lambda db: devices_needing_rotation(db, self._env)):
             grants = await self._env.store.write(lambda db: rotate_circle_keys(db, self._env))
-        if await self._env.store.read(lambda db: circles_needing_repair(db, me)):
-            grants += await self._write_grants(lambda db: repair_circles(db, self._env))
+        # A block may have come from another own computer. After a rollback it may since have been lifted.
+        if not self._env.store.pause.is_active and await self._env.store.read(has_blocked_members):
+            grants += await self._write_grants(lambda db: expel_blocked(db, self._env, blocked_people(db)))
         async with self._refresh_lock:
             view = await self._env.store.read(build_view)
             if await self._env.store.read(lambda db: available_petnames(db, view)):
@@ -410,7 +411,7 @@ class People:
             retire_trusted_key(db, self._env)
             end_set_epochs(db, self.view.me, author)
             # Other members would go on giving them what the user writes there.
-            grants[:] = remove_from_circles(db, self._env, author)
+            grants[:] = expel_blocked(db, self._env, [author])
             forget_blocked(db, author)
             deleted_team_items = items_before - count_team_items(db)
 
@@ -488,7 +489,7 @@ class People:
 
         def write_key_grants(db: sqlite3.Connection) -> list[Record]:
             if name_in(circle) is not None:
-                return grant_to_new_devices(db, env, circle)
+                return []  # Any member gives a named circle's keys on.
             if read_current_key(db, env.keys.author, circle) is None:
                 return ensure_current_key(db, env, circle, members)[1]
             return write_grants(db, env, circle, members)

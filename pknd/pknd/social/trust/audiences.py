@@ -318,11 +318,20 @@ def find_circle(view: PeopleView, typed: str, circles: Mapping[str, AnyCircle] |
     if matches:
         names = " or ".join(full_circle_name(view, circle) for circle in matches)
         raise DomainError(ErrorCode.AMBIGUOUS, f"{len(matches)} teams match {typed!r}", f"type {names}")
+    typed_name = typed.rpartition("/")[2].casefold()
+    for name in filter(None, map(name_in, view.lost_teams)):
+        if name.casefold() == typed_name:
+            raise lacking_changes_error(name)
     left_circles = (
         [] if match_circles(view.circles, view, typed) else match_circles(view.left_circles, view, typed)
     )
     message = f"you are no longer in {left_circles[0].name}" if left_circles else f"no team matches {typed!r}"
     raise DomainError(ErrorCode.NO_SUCH_CIRCLE, message, NextStep(Step.LIST_CIRCLES))
+
+
+def lacking_changes_error(team_name: str) -> DomainError:
+    problem = f"this computer lacks the latest changes of {team_name}"
+    return DomainError(ErrorCode.CONFLICT, problem, "connect to a member first")
 
 
 def audience_label(view: PeopleView, audience: str) -> str:

@@ -123,9 +123,8 @@ def sign_grants(
     *,
     earlier: list[EpochKey],
     extra: dict[str, Value],
-    not_before: int = 0,
 ) -> list[Record]:
-    """Sign and store the records that give a key to the members' devices. `not_before` is in ms."""
+    """Sign and store the records that give a key to the members' devices."""
     devices = member_devices(db, env, members)
     bodies = grant_bodies(
         epoch,
@@ -135,11 +134,10 @@ def sign_grants(
         nonce=env.random_bytes(NONCE_BYTES),
     )
     replaced = tuple(grant.id for grant in latest_grants(db, env.keys.author, epoch.tag))[-REPLACES:]
-    time = max(env.now(), not_before)
+    time = env.now()
     own_records = OwnRecords(db, env)
     for body in bodies:
-        # A change of members counts here at once, also if the last roster lies ahead of the clock.
-        own_records.store(sign_own(env, "grant", body, time=time, replaces=replaced, extra=extra), now=time)
+        own_records.store(sign_own(env, "grant", body, time=time, replaces=replaced, extra=extra))
     GRANTED_DEVICES.of(epoch.tag).put(db, b"".join(devices))
     return own_records.to_announce
 

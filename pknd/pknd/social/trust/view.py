@@ -51,7 +51,7 @@ from pknd.storage.store.social.people import (
     untrust_times,
 )
 from pknd.storage.store.social.reader_sets import reader_sets
-from pknd.storage.store.social.teams import known_circle, known_circles, teams
+from pknd.storage.store.social.teams import known_circle, known_circles, lost_logs, teams
 
 _MAX_CHARS_BEFORE_KEY = 48
 """Length of a claimed name that leaves room for a key before screens cut the name."""
@@ -102,11 +102,13 @@ class PeopleView:
     untrusted: frozenset[AuthorId] = frozenset()
     """People whom the user has ceased to trust or to block. A friend's vouch does not outweigh that."""
     teams: Mapping[str, LogCircle] = field(default_factory=dict)
-    """The circles that have a change log, and so can have several admins.
+    """The circles that have a change log.
 
     Circles that the user has left are included. Sections (restricted parts of a team) come last, so that
     peers hear of a team's changes before the changes of its sections.
     """
+    lost_teams: frozenset[str] = frozenset()
+    """Ids of the teams whose log a repair has lost."""
     stale_members: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
     """By section id, the people whom the section still lists although they are not in its parent team."""
     new_section_members: frozenset[AuthorId] = frozenset()
@@ -488,6 +490,7 @@ def read_view(
         joinable_circles=joinable,
         untrusted=frozenset(untrust_times(db)),
         teams=dict(sorted(teams(db).items(), key=lambda pair: pair[1].followed_team_id is not None)),
+        lost_teams=lost_logs(db),
         stale_members=stale_members,
         left_circles=left_circles,
         queried_teams=SENDS_QUERIES_TO_TEAM.members(db),

@@ -19,7 +19,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.device_removal import IDS_PER_PART, removal_records
 from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Comment, Grant, Profile, Rating, Record, Retraction, Vouch
-from pkn_protocol.records.rosters import named_circles, seal_roster
+from pkn_protocol.records.rosters import named_circles
 from pknd.cleanups.step_01_device_removals import apply_stored_removals
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
@@ -29,6 +29,7 @@ from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
 from pknd.storage.store.social.people import claimed_names, devices_of
 from tests.support.people import NOW, Person
+from tests.support.rosters import seal_roster
 from tests.support.sizes import examples
 from tests.support.vouches import vouches
 

@@ -8,7 +8,6 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import READER, ReaderLink
 from pkn_protocol.teams.team import AnyCircle, LogCircle
-from pknd.social.circles.membership import Membership
 from pknd.social.circles.teams.team_membership import invitation_to_link
 from pknd.social.circles.teams.team_writer import TeamWriter
 from pknd.storage.environment import Environment
@@ -16,14 +15,10 @@ from pknd.storage.store.social.invitations import SavedInvitation
 
 
 def add_reader_link(
-    db: sqlite3.Connection, env: Environment, members: Membership, saved: SavedInvitation
+    db: sqlite3.Connection, env: Environment, team: LogCircle, saved: SavedInvitation
 ) -> list[Record]:
-    """Write an invitation link for readers to the circle's log, and return the records to send.
-
-    A circle with one owner is first converted to a team, since only teams have roles.
-    """
+    """Write an invitation link for readers to a team's log, and return the records to send."""
     link = invitation_to_link(saved)
-    team = members.as_team(db, env).team
     return TeamWriter(db, env, team.id).finish(ReaderLink(link.key, link.until))
 
 

@@ -15,7 +15,7 @@ from pknd.social.circles.members.rejoin_requests import (
     needs_admin_to_rejoin,
     save_rejoin_request,
 )
-from pknd.social.circles.membership import membership, stored_membership
+from pknd.social.circles.membership import managed_team, membership, stored_membership
 from pknd.social.circles.teams.team_membership import MembershipDecision, invitation_to_link
 from pknd.social.trust.member_names import unused_name
 from pknd.social.trust.view import is_participant
@@ -88,7 +88,9 @@ def admit_guest(
     if is_offer and not mark_joined(db, own_invitations[0].number, guest, name, env.now()):
         return JoinState.USED, None
     name = circle.names.get(guest) or unused_name(circle, name)
-    return members.admit(db, env, Add(guest, name, role=role_from_link(circle, key, guest)))
+    return managed_team(db, env, circle).admit(
+        db, env, Add(guest, name, role=role_from_link(circle, key, guest))
+    )
 
 
 def _has_rejoined(db: sqlite3.Connection, circle: AnyCircle, member: AuthorId) -> bool:
@@ -106,4 +108,4 @@ def answer_leave_request(
         return JoinState.UNKNOWN, None
     if person not in circle.people:
         return JoinState.ADMITTED, None
-    return membership(circle).remove_on_request(db, env, person)
+    return managed_team(db, env, circle).remove_on_request(db, env, person)

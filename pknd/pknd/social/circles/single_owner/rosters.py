@@ -1,175 +1,37 @@
-"""Reading and writing of rosters, the member lists that a circle's single owner signs.
-
-Until a circle has several admins, every change of its members goes through `write_roster`.
-"""
+"""Storing and forwarding of rosters, the member lists that a circle's single owner has signed."""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
-from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
+from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import EpochKey, seal_box
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.limits import EARLIER_KEYS
-from pkn_protocol.records.membership import Membership
 from pkn_protocol.records.model import Device, Grant, Record
-from pkn_protocol.records.recovery import BLOCKED
 from pkn_protocol.records.rosters import (
-    ROSTER_FIELD,
-    NamedCircle,
-    member_name,
     name_in,
-    named_circle,
     named_circles,
     open_roster,
-    seal_roster,
 )
 from pkn_protocol.teams.team import AnyCircle
-from pknd.social.circles.members.departures import write_departure
-from pknd.social.trust.own_circles import TRUSTED, begin_epoch, sign_grants
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.own_records import sign_own
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.admission.removed_devices import is_void
-from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.circles import (
     add_epoch,
     epoch_of,
     epochs,
-    epochs_of,
     latest_grants,
     rostered_circles,
     rosters,
 )
-from pknd.storage.store.social.people import claimed_names, device_block, opinions
-from pknd.storage.store.social.teams import owned_roster_circles
+from pknd.storage.store.social.people import device_block, opinions
 
 MAX_CIRCLES = 256
 """Limit on stored circles. Once it is reached, only trusted people can add the user to another circle."""
-_NAMES_FIELD_BYTES = 64
-"""Space reserved in a roster for encoding the field `names`."""
-
-
-def write_roster(
-    db: sqlite3.Connection,
-    env: Environment,
-    name: str,
-    members: Mapping[AuthorId, int],
-    *,
-    new_key: bool,
-    min_key_number: int = 0,
-    names: Mapping[AuthorId, str] | None = None,
-    barred: Collection[AuthorId] = (),
-    strict: bool = False,
-) -> list[Record]:
-    """Sign a new member list for the user's circle `name`. Return the records to send.
-
-    The circle's keys are numbered. `members` maps each person to the number of the oldest key that the person
-    may have. Nobody gets a key whose number is below `min_key_number`. `new_key` forces a new key.
-
-    `names` sets members' names.
-
-    People in `barred` count as removed now, even if they had already left. If `strict`, a removed person's
-    record stays valid only if this machine already has that record.
-    """
-    me = env.keys.author
-    circle = named_circle(me, name)
-    previous = rostered_circles(db).get(circle)
-    stored_epochs = epochs_of(db, me, circle)
-    time = max(env.now(), 0 if previous is None else previous.last.time + 1)
-    member_names = {**claimed_names(db), **({} if previous is None else previous.names), **(names or {})}
-    member_names = {person: member_name(member_names.get(person, "")) for person in (me, *members)}
-    if previous is None:
-        membership = Membership().changed((), members, time)
-    else:
-        # People in `barred` count as removed now, also if they were out before.
-        membership = previous.last.membership.changed(previous.members.union(barred), members, time)
-        new_key |= previous.is_forked
-        min_key_number = max(min_key_number, previous.last.start)
-    farewell = [] if previous is None else write_farewell_roster(db, env, previous, members, membership)
-    # Callers pass `new_key` when a person leaves, or joins without access to earlier items. Any other key
-    # than that of the last roster may be known to a person who has left since.
-    if (
-        new_key
-        or previous is None
-        or not stored_epochs[0].current
-        or stored_epochs[0].key.tag != previous.last.tag
-    ):
-        begin_epoch(db, env, circle)
-        stored_epochs = epochs_of(db, me, circle)
-    epoch = stored_epochs[0].key
-    key_numbers = {} if previous is None else previous.epochs
-    number = key_numbers.get(epoch.tag, next_key_number(previous))
-    # Keys are numbered. `members` gives each person's oldest key, and all start at `min_key_number` or later.
-    first_common_key = max([min_key_number, *members.values()])
-    nonce = env.random_bytes(NONCE_BYTES)
-    # A grant has no room for both the names and all earlier keys. Members also get those keys one by one.
-    max_earlier_keys = (
-        EARLIER_KEYS - (len("/".join(member_names.values()).encode()) + _NAMES_FIELD_BYTES) // KEY_BYTES
-    )
-    grants = farewell + sign_grants(
-        db,
-        env,
-        epoch,
-        members,
-        earlier=[
-            older.key for older in stored_epochs[1:] if key_numbers.get(older.key.tag, -1) >= first_common_key
-        ][:max_earlier_keys],
-        extra={
-            ROSTER_FIELD: seal_roster(
-                name,
-                number,
-                members,
-                owner=me,
-                epoch=epoch,
-                nonce=nonce,
-                membership=membership,
-                start=min_key_number,
-                names=member_names,
-            )
-        },
-        # The last roster counts, also if the clock was set back.
-        not_before=0 if previous is None else (farewell[-1].time if farewell else previous.last.time) + 1,
-    )
-    for person in () if previous is None else sorted(previous.members - members.keys()):
-        grants += write_departure(db, env, circle, epoch, person, strict=strict)
-    return grants
-
-
-def write_farewell_roster(
-    db: sqlite3.Connection,
-    env: Environment,
-    circle: NamedCircle,
-    members: Mapping[AuthorId, int],
-    membership: Membership,
-    log_head: Cid | None = None,
-) -> list[Record]:
-    """Sign a member list under the old key, so that removed people can read that they were removed.
-
-    `members` are the people who stay. Return the records to send, or [] if no one is removed.
-    """
-    # Use the old key, which the removed members can still read.
-    last = circle.last
-    epoch = epoch_of(db, circle.last.tag)
-    if epoch is None or circle.members <= members.keys():
-        return []
-    staying = {person: first_epoch for person, first_epoch in last.members.items() if person in members}
-    nonce = env.random_bytes(NONCE_BYTES)
-    roster = seal_roster(
-        last.name,
-        last.number,
-        staying,
-        owner=last.owner,
-        epoch=epoch.key,
-        nonce=nonce,
-        membership=membership,
-        start=min(last.start, last.number),
-        changes=log_head,
-    )
-    return sign_grants(
-        db, env, epoch.key, circle.members, earlier=[], extra={ROSTER_FIELD: roster}, not_before=last.time + 1
-    )
 
 
 def farewell_records(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
@@ -182,68 +44,6 @@ def farewell_records(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
         if person not in circles[name].people
         for block in _owner_grant_blocks(db, roster.owner, roster.tag)
     ]
-
-
-def grant_to_new_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
-    """Sign a circle's member list again, which also encrypts the circle's key for the members' new devices.
-
-    A new device needs this if it runs an older pkn. `audience` is the circle's id. Return the records to
-    send.
-    """
-    circle = owned_roster_circles(db, env.keys.author).get(audience)
-    stored_roster = None if circle is None else get_record(db, circle.last.id)
-    # Only the device that signed the list does this. Another device might have an outdated list.
-    if circle is None or stored_roster is None or stored_roster.record.by != env.keys.device:
-        return []
-    return write_roster(db, env, circle.name, circle.last.members, new_key=False)
-
-
-def remove_from_circles(db: sqlite3.Connection, env: Environment, person: AuthorId) -> list[Record]:
-    """Remove a person from all circles that the user alone manages, and return the records to send."""
-    grants: list[Record] = []
-    for circle in owned_roster_circles(db, env.keys.author).values():
-        if person in circle.members:
-            grants += write_roster(db, env, circle.name, members_without(circle, [person]), new_key=True)
-    return grants
-
-
-def circles_needing_repair(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
-    """Find the user's circles that have conflicting member lists or blocked members.
-
-    Map each circle's name to its corrected member list, which leaves out blocked people.
-    """
-    blocked_people = {author for author, opinion in opinions(db).items() if opinion.trust == BLOCKED}
-    return {
-        circle.name: members_without(circle, blocked_people)
-        for circle in owned_roster_circles(db, me).values()
-        if circle.is_forked or circle.members & blocked_people  # Forked: it has conflicting member lists.
-    }
-
-
-def repair_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
-    """Repair the user's circles that have conflicting member lists or blocked members.
-
-    Return the records to send to peers.
-    """
-    corrected_members = circles_needing_repair(db, env.keys.author)
-    return [
-        grant
-        for name, members in corrected_members.items()
-        for grant in write_roster(db, env, name, members, new_key=True)
-    ]
-
-
-def members_without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
-    """Return a circle's member list without the given people."""
-    # Each value is the number of the oldest key that the member may have.
-    return {
-        person: first_epoch for person, first_epoch in circle.last.members.items() if person not in people
-    }
-
-
-def next_key_number(circle: NamedCircle | None) -> int:
-    """Return the sequence number for a circle's next key."""
-    return 0 if circle is None else max(circle.epochs.values()) + 1
 
 
 def ingest_rosters(

@@ -12,6 +12,7 @@ from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import seal_box
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
+from pkn_protocol.teams.continuing import replaces_deleted_circle
 from pkn_protocol.teams.disputes import (
     WITNESS_PERIOD_MS,
     Judgement,
@@ -39,6 +40,7 @@ from pknd.storage.store.social.teams import (
     add_changes,
     add_secret,
     change_arrival_times,
+    choose_log_root,
     device_blocks,
     known_circle,
     secret_of,
@@ -171,6 +173,9 @@ def ingest_pull_reply(
     for cid, secret in reply.secrets.items():
         if cid in log and (peer.author == me or log.seats(peer.author)):
             add_secret(db, log, cid, secret, now=now)
+    if root != followed_root and replaces_deleted_circle(log, known_circle(db, reply.circle), me):
+        choose_log_root(db, reply.circle, root)
+        followed_root = root
     team = team_of(db, reply.circle)
     is_complete = reply.is_member and root == followed_root and all(change.id in log for change in changes)
     is_up_to_date = team is not None and is_complete and is_informed_peer(db, env, team, peer.author)
@@ -236,16 +241,19 @@ def _judge_changes(
 
 def is_informed_peer(db: sqlite3.Connection, env: Environment, team: LogCircle, peer: AuthorId) -> bool:
     """Tell whether a sync with this peer proves that a circle's member list is up to date."""
-    seats = [seat for seat, _ in team.log.seats(peer)]
+    seats = team.log.seats(peer)
     # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.
     if is_out_of_sync(db, env, team) and peer not in team.admins:
         # The user's own change that came back after a restore has an arrival time later than its date.
         since = max(last_sync_time(db, team.id), env.now() - MAX_SYNC_AGE_MS)
         arrivals = change_arrival_times(db, team.id)
         seats = [
-            seat
-            for seat in seats
-            if seat.by != env.keys.device or not since < seat.time == arrivals[seat.id] <= env.now()
+            (seat, add)
+            for seat, add in seats
+            # A seat with `first` repeats an earlier membership.
+            if add.first is not None
+            or seat.by != env.keys.device
+            or not since < seat.time == arrivals[seat.id] <= env.now()
         ]
     return bool(seats) and peer != env.keys.author
 

@@ -83,12 +83,13 @@ def circles_of(db: sqlite3.Connection, author: AuthorId) -> list[str]:
 
 
 def unrecovered_circles(db: sqlite3.Connection, me: AuthorId) -> list[str]:
-    """List the user's circles for which a key is stored, but no record.
+    """List the user's circles for which a key is stored, but no record and no log.
 
     That is the state after a recovery, until a member of the circle connects.
     """
     rows = db.execute(
-        "SELECT circle FROM epoch WHERE author = ? AND circle <> 'private' GROUP BY circle"
+        "SELECT circle FROM epoch WHERE author = ? AND circle <> 'private'"
+        " AND circle NOT IN (SELECT circle FROM circle_change) GROUP BY circle"
         " HAVING NOT max(EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag))",
         (me,),
     )

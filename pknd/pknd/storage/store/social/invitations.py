@@ -109,20 +109,18 @@ def mark_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str
 
 def invitations_used_after(db: sqlite3.Connection, after: int) -> list[SavedInvitation]:
     """List the invitations by which a person joined after a time (ms), the latest first."""
-    condition = "joined > ? AND NOT (own AND circle NOT NULL)"  # a team's roster tells of its guests
+    condition = "joined > ? AND NOT (own AND circle NOT NULL)"  # a team's log tells of its guests
     query = f"SELECT {_COLUMNS} FROM invitation WHERE {condition} ORDER BY joined DESC LIMIT ?"  # noqa: S608
     return [_invitation_from_row(row) for row in db.execute(query, (after, _MAX_LISTED_USED_INVITATIONS))]
 
 
-def set_invitation_circle(
-    db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None
-) -> None:
+def set_invitation_circle(db: sqlite3.Connection, number: int, circle: str) -> None:
     """Record the circle that an invitation link admits people to.
 
     If the link came with an introduction, which follows a forwarded question, mark the circle as a team of
     two.
     """
-    db.execute("UPDATE invitation SET circle = ?, basis = ? WHERE number = ?", (circle, basis, number))
+    db.execute("UPDATE invitation SET circle = ? WHERE number = ?", (circle, number))
     if (saved := find_invitation(db, number)) and (offer := ACCEPTED_OFFER.of(saved.content.pin)).exists(db):
         offer.remove(db)
         mark_team_of_two(db, circle)

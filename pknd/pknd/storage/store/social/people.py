@@ -31,6 +31,10 @@ def opinions(db: sqlite3.Connection) -> dict[AuthorId, Opinion]:
     }
 
 
+def blocked_people(db: sqlite3.Connection) -> set[AuthorId]:
+    return {author for (author,) in db.execute("SELECT author FROM person WHERE trust = 'blocked'")}
+
+
 def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: str | None, now: int) -> None:
     """Store an opinion and a petname.
 

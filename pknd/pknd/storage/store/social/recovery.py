@@ -26,11 +26,12 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import records_of_kind
 from pknd.storage.store.settings import OWN_STATE_RESTORED_AT, RECOVERY_RECORDS_READ
-from pknd.storage.store.social.circles import add_epoch, end_epoch, rostered_circles
+from pknd.storage.store.social.circles import add_epoch, end_epoch
 from pknd.storage.store.social.other_devices import adopt_state
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.people import holder_of_petname, set_opinion
 from pknd.storage.store.social.reader_sets import end_set_epochs, restore_own_set, set_epochs_to_back_up
+from pknd.storage.store.social.teams import known_circles
 
 _TRUSTED_CIRCLE = "trusted"
 _ID_PREFIX_BYTES = 8
@@ -114,9 +115,10 @@ def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
         (me, _TRUSTED_CIRCLE),
     )
     named_circle_epochs = [
-        db.execute("SELECT secret, circle, made FROM epoch WHERE tag = ?", (circle.last.tag,)).fetchone()
-        for _, circle in sorted(rostered_circles(db).items())
-        if circle.owner == me and circle.members
+        db.execute("SELECT secret, circle, made FROM epoch WHERE tag = ?", (tag,)).fetchone()
+        for _, circle in sorted(known_circles(db).items())
+        if circle.owner == me and me in circle.people and circle.members
+        for tag in circle.epoch_tags_in_order()[-1:]
     ]
     return SelfState(
         tuple(KnownPerson(AuthorId(author), *other_columns) for author, *other_columns in people),

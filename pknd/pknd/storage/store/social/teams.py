@@ -1,4 +1,4 @@
-"""Storage of the change logs and keys of circles with several admins."""
+"""Storage of the change logs and keys of teams."""
 
 from __future__ import annotations
 
@@ -11,11 +11,10 @@ from typing import NamedTuple
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
-from pkn_protocol.records.rosters import NamedCircle
 from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
 from pkn_protocol.teams.log import ORIGINAL, ChangeLog
 from pkn_protocol.teams.team import AnyCircle, LogCircle
-from pknd.storage.store.settings import CONTINUATION_ROOT
+from pknd.storage.store.settings import CONTINUATION_ROOT, HAS_LOG
 from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
 
 
@@ -99,18 +98,21 @@ def teams(db: sqlite3.Connection) -> dict[str, LogCircle]:
 
 
 def known_circle(db: sqlite3.Connection, circle: str) -> AnyCircle | None:
-    """Read a named circle from its change log, or from its rosters (member lists) if it has no log."""
-    return team_of(db, circle) or rostered_circles(db).get(circle)
+    """Read a named circle from its change log, or from its rosters (member lists) if it never had a log."""
+    if team := team_of(db, circle):
+        return team
+    return None if HAS_LOG.of(circle).exists(db) else rostered_circles(db).get(circle)
 
 
 def known_circles(db: sqlite3.Connection) -> dict[str, AnyCircle]:
-    return {**rostered_circles(db), **teams(db)}
+    superseded = HAS_LOG.members(db)
+    roster_circles = {name: circle for name, circle in rostered_circles(db).items() if name not in superseded}
+    return {**roster_circles, **teams(db)}
 
 
-def owned_roster_circles(db: sqlite3.Connection, owner: AuthorId) -> dict[str, NamedCircle]:
-    """Read the circles of `owner` whose members are still decided by rosters, not by a change log."""
-    circles = {name: circle for name, circle in rostered_circles(db).items() if circle.owner == owner}
-    return {name: circle for name, circle in circles.items() if circle.admins and team_of(db, name) is None}
+def lost_logs(db: sqlite3.Connection) -> frozenset[str]:
+    """Find the circles whose log a repair has lost. They are unknown until a member brings it back."""
+    return frozenset(HAS_LOG.members(db).keys() - teams(db).keys())
 
 
 def circle_people(db: sqlite3.Connection) -> set[AuthorId]:
@@ -126,6 +128,9 @@ def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, root
         " VALUES (?, ?, ?, ?, ?, ?)",
         [(change.id, change.circle, change.block, device, now, root) for change, device in changes.items()],
     )
+    if root == ORIGINAL:
+        for circle in {change.circle for change in changes}:
+            HAS_LOG.of(circle).put(db, True)
 
 
 def device_blocks(db: sqlite3.Connection, changes: Iterable[Change]) -> list[bytes]:

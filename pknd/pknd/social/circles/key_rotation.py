@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Mapping
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
-from pknd.social.circles.single_owner.rosters import members_without, write_roster
+from pknd.social.circles.teams.conversion import as_team
 from pknd.social.trust.own_circles import write_grants
 from pknd.social.trust.view import read_view
 from pknd.storage.environment import Environment
@@ -16,7 +15,6 @@ from pknd.storage.own_records import is_this_device_removed
 from pknd.storage.store.records.admission.removed_devices import is_removal_complete
 from pknd.storage.store.social.circles import circles_of, end_epoch
 from pknd.storage.store.social.own_settings import undo_void_settings
-from pknd.storage.store.social.teams import owned_roster_circles
 
 MAX_DEVICE_REMOVALS = 5
 """Limit on how many of another person's device removals cause a key rotation within `REMOVAL_WINDOW_MS`."""
@@ -44,13 +42,8 @@ def devices_needing_rotation(db: sqlite3.Connection, env: Environment) -> list[t
     ]
 
 
-def rotate_circle_keys(
-    db: sqlite3.Connection, env: Environment, intruders: Mapping[str, Collection[AuthorId]] | None = None
-) -> list[Record]:
-    """Replace the keys of the user's circles that a removed device may know. Return the records to send.
-
-    `intruders` maps circle ids to people whom a thief added with that device. They are removed too.
-    """
+def rotate_circle_keys(db: sqlite3.Connection, env: Environment) -> list[Record]:
+    """Replace the keys of the user's circles that a removed device may know. Return the records to send."""
     removed_devices = devices_needing_rotation(db, env)
     db.executemany(
         "UPDATE device_retraction SET renewed = ? WHERE author = ? AND device = ?",
@@ -65,13 +58,9 @@ def rotate_circle_keys(
         if device_owners.isdisjoint({view.me, *view.readers(circle)}):
             continue
         end_epoch(db, view.me, circle)
-        if (
-            circle in view.circles
-            and (roster_circle := owned_roster_circles(db, view.me).get(circle)) is not None
-        ):
-            # `intruders` maps a circle's id to people to remove in the same step.
-            members = members_without(roster_circle, (intruders or {}).get(circle, ()))
-            grants += write_roster(db, env, roster_circle.name, members, new_key=True)
-        elif name_in(circle) is None:
+        if name_in(circle) is None:
             grants += write_grants(db, env, circle, view.readers(circle))
+        elif circle in view.circles and view.me in view.circles[circle].admins:
+            # A log ends its key by itself once it has the removal, but rosters would keep theirs.
+            as_team(db, env, view.circles[circle])
     return grants
