@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -15,9 +14,8 @@ from pkn_protocol.control.circles import CIRCLES, CircleRequest
 from pkn_protocol.control.invitations import INVITE, JOIN, InviteRequest, Joining, JoinRequest, JoinState
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.invitations.text import read_invitation, write_invitation
-from pkn_protocol.records.limits import GRANT_BOXES, RECORD_BYTES
+from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.social.circles.single_owner.rosters import write_roster
 from pknd.storage.store.settings import PEER_REACHABILITY
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
@@ -173,24 +171,16 @@ async def test_a_leaver_leaves_the_list_and_ends_the_links(team: Team) -> None:
     assert not (await bruno.daemon.social.circles.circles()).circles
 
 
-async def test_the_largest_roster_fits_into_a_grant_and_the_circle_outgrows_it(team: Team) -> None:
+async def test_a_team_begins_with_more_people_than_a_roster_holds(team: Team) -> None:
     anna, _, chiara, _ = team
-    people = [Person(f"Member {number}") for number in range(100)]
-
-    def fill(db: sqlite3.Connection) -> None:
-        for _ in range(65):
-            write_roster(db, anna.env, "aero", {}, new_key=True)
-        for group in (people[:50], people[50:]):
-            names = {one.author: "n" * 32 for one in group}
-            grants = write_roster(db, anna.env, "aero", dict.fromkeys(names, 0), new_key=True, names=names)
-        # No device of theirs is known, so the grant has 8 boxes of 82 bytes.
-        assert len(grants[-1].block) + (GRANT_BOXES - 8) * 82 <= RECORD_BYTES
-
-    await anna.env.store.write(fill)
-    await join(chiara, await link_of(anna))
+    people = tuple(did_key(Person(f"Member {number}").author) for number in range(60))
+    await anna.daemon.social.circles.create("large", CircleRequest(people))
+    await write(anna, "Rules", "large")
+    invitation = await anna.daemon.network.invitations.invite(InviteRequest(circle="large"))
+    await join(chiara, invitation.invitation)
     await settle()
-    assert "Handbook" in readable(chiara)
-    assert len(await members(chiara)) == 51
+    assert "Rules" in readable(chiara)
+    assert len((await chiara.daemon.social.circles.circle("large")).members) == 61
 
 
 @pytest.mark.long

@@ -371,7 +371,7 @@ class InvitationService:
         elif content.expires <= self._env.now():
             state = shapes.InvitationState.EXPIRED
         is_suspended = state is shapes.InvitationState.OPEN and await self._env.store.read(
-            lambda db: is_invitation_suspended(db, self._env.keys.author, saved)
+            lambda db: is_invitation_suspended(db, self._env, saved)
         )
         if is_suspended:
             state = shapes.InvitationState.EXPIRED

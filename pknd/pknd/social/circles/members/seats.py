@@ -35,10 +35,10 @@ def _is_admin(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     return me in circle.admins and is_participant(db, me, circle)
 
 
-def is_invitation_suspended(db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
+def is_invitation_suspended(db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> bool:
     """Tell whether an invitation stopped working, because it was revoked or a member was removed."""
     members = stored_membership(db, saved.circle)
-    return saved.basis is not None if members is None else members.is_suspended(db, me, saved)
+    return saved.circle is not None if members is None else members.is_suspended(db, env, saved)
 
 
 def admit_guest(
@@ -73,7 +73,7 @@ def admit_guest(
         if saved.content.expires <= env.now():
             state = JoinState.EXPIRED
         else:
-            state = JoinState.SUSPENDED if members.is_suspended(db, me, saved) else JoinState.ADMITTED
+            state = JoinState.SUSPENDED if members.is_suspended(db, env, saved) else JoinState.ADMITTED
     if not is_admin:
         return JoinState.NOT_NOW if state is JoinState.ADMITTED else state, None
     if circle.has_past(guest) or (guest in circle.people and _has_rejoined(db, circle, guest)):

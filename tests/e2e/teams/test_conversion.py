@@ -1,0 +1,328 @@
+"""Teams beside a real pkn 0.14.0, which begins each team with rosters, and the founder's upgrade from it."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
+from tests.support.harness import Node, wait_for
+from tests.support.homes import damage
+from tests.support.released import ReleasedNode
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("release"), pytest.mark.needs("posix")]
+
+HERE = ("--listen", "127.0.0.1:0", "--no-mdns")
+
+
+class Computers:
+    """Starts daemons of either release. Those with one name have one home."""
+
+    def __init__(self, folder: Path, stack: ExitStack) -> None:
+        self.folder = folder
+        self._stack = stack
+
+    def old(self, name: str) -> Node:
+        return self.start(ReleasedNode(name, self.folder, "0.14.0"))
+
+    def new(self, name: str) -> Node:
+        return self.start(Node(name, self.folder))
+
+    def start(self, node: Node) -> Node:
+        self._stack.callback(node.kill)
+        return node.start()
+
+    def upgrade(self, node: Node) -> Node:
+        node.stop()
+        return self.new(node.name)
+
+    def set_up(self, node: Node, *words: str, text: str | None = None) -> None:
+        """Make a home with `pkn up`, and stop its daemon."""
+        try:
+            node.pkn("up", *words, *HERE, text=text)
+        finally:
+            node.run("down")
+
+
+@pytest.fixture
+def computers(tmp_path: Path) -> Iterator[Computers]:
+    with ExitStack() as stack:
+        yield Computers(tmp_path, stack)
+
+
+def link_of(admin: Node) -> str:
+    return str(admin.pkn("invite", "--team", "aero")["invitation"])
+
+
+def found(founder: Node, *guests: Node) -> None:
+    founder.pkn("team", "new", "aero")
+    write(founder, "Handbook")
+    link = link_of(founder)
+    for guest in guests:
+        guest.pkn("join", link)
+        await_page(guest, "Handbook")
+
+
+def write(writer: Node, title: str) -> None:
+    writer.publish(f"# {title}\n\nAll about it.", "--to", "aero")
+
+
+def await_page(reader: Node, title: str) -> None:
+    wait_for(f"{title} at {reader.name}", lambda: has_page(reader, title))
+
+
+def has_page(reader: Node, title: str) -> bool:
+    return title in reader.titles(title, "--local")
+
+
+def members(at: Node) -> set[str]:
+    teams = [team for team in at.pkn("team", "list")["circles"] if team["joined"]]
+    return {member["name"] for team in teams for member in team["members"]}
+
+
+def await_members(at: Node, *names: str) -> None:
+    wait_for(f"the members {names} at {at.name}", lambda: members(at) == set(names))
+
+
+def has_log(at: Node) -> bool:
+    return bool(at.asked_of_disk("SELECT 1 FROM circle_change"))
+
+
+def await_log(at: Node) -> None:
+    wait_for(f"the log at {at.name}", lambda: has_log(at))
+
+
+def lacks_newest_key(reader: Node, writer: Node) -> bool:
+    [(tag,)] = writer.asked_of_disk(
+        "SELECT scope FROM record WHERE kind = 'note' ORDER BY rowid DESC LIMIT 1"
+    )
+    return not reader.asked_of_disk("SELECT 1 FROM epoch WHERE tag = ?", tag)
+
+
+def resume(node: Node) -> None:
+    node.pkn("status", "--review", "--yes")
+
+
+def test_the_founders_upgrade_converts_a_team_and_its_members_lose_nothing(computers: Computers) -> None:
+    anna, bruno, chiara, dario = map(computers.old, ("Anna", "Bruno", "Chiara", "Dario"))
+    found(anna, bruno, dario)
+    write(dario, "Legacy")
+    await_page(anna, "Legacy")
+    anna.pkn("team", "remove", "aero", "Dario")
+    dario.stop()
+    chiara.trust(anna)
+    anna.trust(chiara)
+    chiara.connect(anna)
+    anna.pkn("team", "add", "aero", "Chiara")
+    await_members(chiara, "Bruno", "Chiara")
+    link = link_of(anna)
+    anna.listen = anna.address
+    anna.stop()
+    bruno.stop()
+    write(chiara, "Offline")
+    chiara.stop()
+
+    upgraded = Node("Anna", computers.folder, listen=anna.listen)
+    anna = computers.start(upgraded)
+    await_log(anna)
+    team = anna.pkn("team", "show", "aero")
+    assert (team["owner"]["name"], team["mine"], team["admin"], team["links"]) == ("Anna", True, True, 1)
+    write(anna, "Converted")
+    bruno.start().connect(anna)
+    await_page(bruno, "Converted")
+    erik = computers.old("Erik")
+    erik.pkn("join", link)
+    for title in ("Handbook", "Legacy", "Converted"):
+        await_page(erik, title)
+    erik.stop()
+
+    # Chiara hears of the log from a member with 0.14.0, and still lacks the time before she joined.
+    anna.stop()
+    chiara.start().connect(bruno)
+    await_page(chiara, "Converted")
+    await_page(bruno, "Offline")
+    write(bruno, "Answer")
+    anna.start().connect(bruno)
+    for title in ("Offline", "Answer"):
+        await_page(anna, title)
+    assert not has_page(chiara, "Handbook")
+
+    assert anna.pkn("block", "Chiara", "--yes")["removed_from"] == ["aero"]
+    await_members(bruno, "Bruno", "Erik")
+    write(bruno, "Afterwards")
+    await_page(anna, "Afterwards")
+    assert lacks_newest_key(chiara, bruno)
+    assert has_page(bruno, "Offline")
+
+
+def test_a_new_team_has_members_with_the_old_release(computers: Computers) -> None:
+    anna, bruno, chiara = computers.new("Anna"), computers.old("Bruno"), computers.old("Chiara")
+    chiara.trust(anna)
+    anna.trust(chiara)
+    chiara.connect(anna)
+    found(anna, bruno)
+    anna.pkn("team", "add", "aero", "Chiara")
+    await_members(chiara, "Bruno", "Chiara")
+    write(chiara, "Answer")
+    await_page(anna, "Answer")
+    bruno.pkn("team", "leave", "aero", "--yes")
+    await_members(anna, "Chiara")
+
+    anna.pkn("team", "delete", "aero", "--yes")
+    await_members(chiara)
+    anna.pkn("team", "new", "aero")
+    write(anna, "Again")
+    anna.pkn("team", "add", "aero", "Chiara", "--past")
+    wait_for("the offer", lambda: chiara.run("team", "join", "Anna/aero", "--yes").returncode == 0)
+    await_page(chiara, "Again")
+    assert not has_page(chiara, "Handbook")
+
+
+def test_an_upgraded_member_stays_in_a_team_of_rosters(computers: Computers) -> None:
+    anna, bruno, chiara = computers.old("Anna"), computers.new("Bruno"), computers.new("Chiara")
+    found(anna, bruno, chiara)
+    await_members(bruno, "Bruno", "Chiara")
+    write(bruno, "Answer")
+    await_page(anna, "Answer")
+    assert "only Anna, who made aero" in bruno.run("team", "remove", "aero", "Chiara", "--yes").stderr
+    anna.pkn("team", "remove", "aero", "Chiara")
+    await_members(bruno, "Bruno")
+    await_members(chiara)
+    write(anna, "Afterwards")
+    await_page(bruno, "Afterwards")
+    bruno.pkn("team", "leave", "aero", "--yes")
+    await_members(anna)
+    assert not has_log(anna) and not has_log(bruno)
+
+
+@pytest.mark.parametrize("is_impatient", [False, True])
+def test_a_restored_backup_brings_no_removed_member_back(computers: Computers, is_impatient: bool) -> None:
+    anna, bruno, chiara = computers.old("Anna"), computers.new("Bruno"), computers.old("Chiara")
+    found(anna, bruno, chiara)
+    backup = str(computers.folder / "backup")
+    anna.pkn("backup", backup)
+    chiara.stop()
+    anna.pkn("team", "remove", "aero", "Chiara")
+    write(anna, "Secret")
+    await_page(bruno, "Secret")
+    anna.stop()
+    bruno.stop()
+
+    Node("Anna", computers.folder).pkn("restore", backup, "--yes")
+    anna = computers.new("Anna")
+    resume(anna)
+    if is_impatient:
+        link_of(anna)
+    assert has_log(anna) is is_impatient
+    bruno.start().connect(anna)
+    await_log(bruno)
+    await_page(anna, "Secret")
+    await_members(anna, "Bruno")
+    await_members(bruno, "Bruno")
+    write(bruno, "Afterwards")
+    await_page(anna, "Afterwards")
+
+
+@pytest.mark.parametrize("upgrades_apart", [False, True])
+def test_the_founders_other_computer_keeps_its_say(computers: Computers, upgrades_apart: bool) -> None:
+    desk, bruno, chiara = map(computers.old, ("Anna", "Bruno", "Chiara"))
+    found(desk, bruno, chiara)
+    invitation = desk.pkn("device", "invite")["invitation"]
+    computers.set_up(ReleasedNode("Laptop", computers.folder, "0.14.0"), "--join", invitation)
+    laptop = computers.old("Laptop")
+    await_page(laptop, "Handbook")
+    laptop.stop()
+    chiara.stop()
+    desk = computers.upgrade(desk)
+    desk.connect(bruno)
+    await_log(bruno)
+    desk.stop()
+    bruno.stop()
+
+    laptop.start().pkn("team", "remove", "aero", "Chiara", "--yes")
+    write(laptop, "Secret")
+    if upgrades_apart:
+        laptop = computers.upgrade(laptop)
+        link_of(laptop)
+    desk.start().connect(laptop)
+    bruno.start().connect(desk)
+    await_page(bruno, "Secret")
+    for computer in (desk, laptop, bruno):
+        await_members(computer, "Bruno")
+    write(bruno, "Answer")
+    await_page(laptop, "Answer")
+    assert lacks_newest_key(chiara, bruno)
+
+
+def test_a_link_of_the_other_computer_outlasts_the_conversion(computers: Computers) -> None:
+    desk, bruno = computers.old("Anna"), computers.new("Bruno")
+    found(desk)
+    invitation = desk.pkn("device", "invite")["invitation"]
+    computers.set_up(ReleasedNode("Laptop", computers.folder, "0.14.0"), "--join", invitation)
+    laptop = computers.old("Laptop")
+    await_page(laptop, "Handbook")
+    link = link_of(laptop)
+    address = laptop.address
+    desk = computers.upgrade(desk)
+    desk.connect(laptop)
+    await_log(laptop)
+    laptop.stop()
+    laptop = computers.start(Node("Laptop", computers.folder, listen=address))
+    wait_for("both links", lambda: laptop.pkn("team", "show", "aero")["links"] == 2)
+    bruno.pkn("join", link)
+    await_page(bruno, "Handbook")
+
+
+def test_a_repair_that_loses_the_log_does_not_go_back_to_the_rosters(computers: Computers) -> None:
+    anna, bruno, chiara = map(computers.old, ("Anna", "Bruno", "Chiara"))
+    found(anna, bruno, chiara)
+    chiara.stop()
+    anna = computers.upgrade(anna)
+    anna.connect(bruno)
+    anna.pkn("team", "remove", "aero", "Chiara", "--yes")
+    anna.pkn("team", "role", "aero", "Bruno", "admin", "--yes")
+    wait_for("the second admin", lambda: bruno.pkn("team", "show", "aero")["admin"])
+    anna.stop()
+    bruno.stop()
+    shutil.rmtree(anna.home / "backups", ignore_errors=True)
+    damage(anna, "circle_change")
+    anna.run("repair", "--yes")
+
+    resume(anna.start())
+    assert "lacks the latest changes" in anna.run("team", "remove", "aero", "Bruno", "--yes").stderr
+    assert anna.run("publish", "-", "--to", "aero", text="# Leak").returncode != 0
+    assert "a team that you founded" in anna.run("team", "new", "aero").stderr
+    bruno.start().connect(anna)
+    await_members(anna, "Bruno")
+    assert anna.pkn("team", "show", "aero")["members"][0]["admin"]
+
+
+@pytest.mark.parametrize("had_upgraded", [False, True])
+def test_a_recovered_founder_shuts_her_lost_computer_out(computers: Computers, had_upgraded: bool) -> None:
+    lost, bruno = computers.old("Anna"), computers.old("Bruno")
+    lost.trust(bruno)
+    bruno.trust(lost)
+    found(lost, bruno)
+    if had_upgraded:
+        lost = computers.upgrade(lost)
+        lost.connect(bruno)
+        await_log(bruno)
+    words = str(lost.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])
+    device = lost.pkn("status")["device"]
+    lost.stop()
+
+    computers.set_up(Node("New", computers.folder), "--recover", text=words)
+    anna = computers.new("New")
+    anna.connect(bruno)
+    await_page(anna, "Handbook")
+    anna.pkn("device", "remove", device, "--force", "--yes", text=words)
+    await_log(bruno)
+    write(anna, "Afterwards")
+    await_page(bruno, "Afterwards")
+    resume(anna)
+    assert members(anna) == members(bruno) == {"Bruno"}
+    assert lacks_newest_key(lost, anna)
