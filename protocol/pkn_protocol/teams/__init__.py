@@ -1,1 +1,1 @@
-"""Teams with several admins: their log of changes, and the resulting members (SPEC, Several admins)."""
+"""Teams: their log of changes, and the resulting members (SPEC, Several admins)."""

@@ -127,7 +127,7 @@ def test_a_life_of_open_editors_drafts_and_signatures(tmp_path: Path, seed: int)
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("seed", daily_seeds(2))
 def test_a_life_with_wrong_clocks(tmp_path: Path, seed: int) -> None:
-    """With odd seeds, a change of roles turns the rosters into a log."""
+    """With odd seeds, roles change too."""
     shares = {step: share for step, share in STEPS.items() if step not in (*MEMBER_STEPS, leave)}
     shares |= {
         clock_steps.misset_clock: 14,

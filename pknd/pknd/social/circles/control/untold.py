@@ -36,8 +36,13 @@ def _admission_times(circle: AnyCircle, admin: AuthorId) -> dict[AuthorId, int]:
     """Map the members whom an admin has added to the time at which she did."""
     if not isinstance(circle, LogCircle):
         return dict(circle.last.membership.joined) if circle.owner == admin else {}
-    seats = ((person, seat) for person in circle.people for seat, _ in circle.log.seats(person))
-    return {person: seat.time for person, seat in seats if seat.author == admin}
+    return {
+        person: seat.time
+        for person in circle.people
+        for seat, add in circle.log.seats(person)
+        # A seat from the conversion of rosters is no news to its holder.
+        if seat.author == admin and (circle.root or add.first is None)
+    }
 
 
 def _has_written(db: sqlite3.Connection, circle: str, person: AuthorId, *, since: int) -> bool:

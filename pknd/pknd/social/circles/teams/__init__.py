@@ -1,1 +1,1 @@
-"""Circles with several admins: their log of changes, sections and takeovers."""
+"""Teams: their log of changes, sections and takeovers."""
