@@ -143,16 +143,22 @@ async def test_a_link_that_is_over_changes_nothing(team: Team, word: str) -> Non
     assert (await join(chiara, await link_of(anna))).state is JoinState.JOINED
 
 
-async def test_a_host_who_did_not_make_the_link_admits_by_records_or_is_foreign(team: Team) -> None:
+async def test_a_host_who_did_not_make_the_link_leads_to_an_admin_or_is_foreign(
+    team: Team, tmp_path: Path
+) -> None:
     _, bruno, chiara, link = team
     content = replace(read_invitation(link), key_hash=bytes(16))
-    elsewhere = replace(
-        content, addresses=(replace(content.addresses[0], port=bruno.daemon.network.channel.port),)
-    )
-    with pytest.raises(DomainError, match="another person answers"):
-        await join(chiara, write_invitation(elsewhere))
+
+    def link_to(host: Inside) -> str:
+        address = replace(content.addresses[0], port=host.daemon.network.channel.port)
+        return write_invitation(replace(content, addresses=(address,)))
+
+    stranger = Inside("Dario", tmp_path)
+    async with stranger.running():
+        with pytest.raises(DomainError, match="another person answers"):
+            await join(chiara, link_to(stranger))
     assert not (await chiara.daemon.network.joins.list_joins()).joins
-    assert (await join(chiara, write_invitation(content))).state is JoinState.JOINED
+    assert (await join(chiara, link_to(bruno))).state is JoinState.JOINED
 
 
 async def test_a_leaver_leaves_the_list_and_ends_the_links(team: Team) -> None:
