@@ -165,6 +165,7 @@ async def test_a_guest_of_an_admin_who_is_being_removed_is_out_until_added_again
     await write(bruno, "Meanwhile", "aero")
     await office.start(chiara, dario)
     await meet(chiara, bruno)
+    await settle()
     await meet(dario, chiara)
     await settle()
     assert office.members(dario) == set()
