@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.departures import KIND as DEPARTURE
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import NamedCircle, Roster, named_circles, open_roster
@@ -142,6 +143,20 @@ def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
         result := _RosterSnapshot(stamp, opened, tuple(sorted_rosters), named_circles(sorted_rosters))
     )
     return result
+
+
+def failed_removals(db: sqlite3.Connection, circle: NamedCircle) -> frozenset[AuthorId]:
+    """Find the members whom pkn 0.6 or earlier failed to remove, because the last roster lay in the future.
+
+    Its store refused the new roster, but kept the member's departure, under a key that no roster names.
+    """
+    rows = db.execute(
+        "SELECT scope, block FROM record WHERE kind = ? AND author = ? AND audience = ?"
+        " AND rowid > (SELECT rowid FROM record WHERE id = ?) ORDER BY rowid",
+        (DEPARTURE, circle.owner, circle.id, circle.last.id),
+    )
+    last_tag_by_person = {decode_stored(block).extra.get("person"): tag for tag, block in rows}
+    return circle.members & {person for person, tag in last_tag_by_person.items() if tag not in circle.epochs}
 
 
 def circle_choices(db: sqlite3.Connection) -> dict[str, bool]:
