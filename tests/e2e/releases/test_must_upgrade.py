@@ -131,6 +131,9 @@ def test_a_removal_and_later_erasures_name_her_and_advise_no_waiting(team):
         deletion = output(anna, *words, "--yes")
         assert warning in deletion and "running" not in removal + deletion
     assert anna.pkn("retract", anna.publish("# Diary", "--to", "private"), "--yes")["warnings"] == []
+    assert "Bea must upgrade pkn, and may not hear of its end" in output(
+        anna, "team", "delete", "aero", "--yes"
+    )
 
 
 @pytest.mark.slow
