@@ -35,6 +35,7 @@ async def imported(daemon: Daemon, folder: Path, audience: str | None, **files: 
     folder.mkdir(exist_ok=True)
     for name, text in files.items():
         (folder / name.replace("_", ".")).write_text(text, "utf-8")
-    steps = daemon.import_export.work.import_paths(ImportRequest((str(folder),), audience))
+    request = ImportRequest((str(folder),), audience, widen=audience is not None)
+    steps = daemon.import_export.work.import_paths(request)
     [summary] = [one async for one in steps if isinstance(one, ImportSummary)]
     return summary

@@ -48,7 +48,8 @@ def test_the_daemon_that_the_installation_started_takes_its_name_from_the_termin
 def test_only_what_others_wrote_counts_for_others(strangers):
     anna, bruno = strangers
     anna.publish("# Tides\n\nThe rule of twelfths.", "--to", "public")
-    assert " 0 B for others" in anna.run("status").stdout
+    status = anna.pkn("status")
+    assert status["held_bytes"] == status["index_bytes"]
     bruno.connect(anna)
     settle()
     status = bruno.pkn("status")

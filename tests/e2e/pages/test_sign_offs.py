@@ -78,7 +78,7 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert "unchanged" in do(bruno, "signoff", "request", item)
     for _ in range(2):
         assert f"Bruno asks you to read Safety rules by {DAY}: New masks." in do(chiara, "news")
-    assert "to read 1 request" in do(chiara, "status")
+    assert "to read 1 page" in do(chiara, "status")
     assert f"signoff sign {item[7:17]}@1" in do(chiara, "show", item)
     assert "signed as read: version 1" in do(chiara, "signoff", "sign", item)
     assert waiting(chiara) == [] and "unchanged" in do(chiara, "signoff", "sign", item)

@@ -109,7 +109,8 @@ async def test_an_export_gets_no_readers_unasked(teams, tmp_path):
     await imported(teams, out, audience="new")
     assert {"Start", "Zoo", "Wages", "Added"} & set((await wiki(teams, "new"))[0]) == {"Start"}
     section = out / "Section board"
-    assert "opened to the whole team" in str(await imported(teams, section, audience="new", dry_run=True))
+    plan = await imported(teams, section, audience="new", dry_run=True, widen=True)
+    assert "opened to the whole team" in str(plan)
     with pytest.raises(Exception, match="was a restricted section"):
         await imported(teams, section, audience="new", widen=False)
     assert (await imported(teams, section, audience="council", widen=False))["by_audience"] == {"council": 1}

@@ -62,8 +62,8 @@ async def test_items_follow_their_files_and_otherwise_stay_where_they_were_put(a
 async def test_other_readers_learn_no_name_above_their_import(anna, tmp_path):
     book = write(tmp_path / "book", FILES)
     assert (await imported(anna, book, audience="private"))["folders"] == []
-    await imported(anna, book / "hr/us", audience="public")
-    await imported(anna, book / "hr/leave.md", audience="public")
+    await imported(anna, book / "hr/us", audience="public", widen=True)
+    await imported(anna, book / "hr/leave.md", audience="public", widen=True)
     await imported(anna, book)
     assert await folders(anna.daemon, "public") == {"Tax": "/", "Leave": "/"}
 

@@ -144,7 +144,8 @@ async def test_two_browsers_are_merged(anna, tmp_path, is_one_import):
 async def test_no_browsers_note_gains_readers(anna, tmp_path):
     firefox = browser_export(tmp_path, "firefox.html", 1500000000, "knots", "mooring")
     await imported(anna, firefox, audience="private")
-    await imported(anna, browser_export(tmp_path, "chrome.html", 1700000000, "boat"), audience="public")
+    chrome = browser_export(tmp_path, "chrome.html", 1700000000, "boat")
+    await imported(anna, chrome, audience="public", widen=True)
     summary = await imported(anna, firefox)
     assert summary["account"]["omissions"][0]["names"] == ["Bowline"]
     assert await bookmarks(anna) == {"private": ["knots", "mooring"], "public": ["boat"]}

@@ -209,7 +209,7 @@ async def test_a_shared_token_holds_up_no_later_version(tmp_path: Path) -> None:
     async with ann.running():
         await imported(ann, notes, everything=True)
         write(notes, {"deploy.md": f"# Deploy\nUse this:\n{TOKEN}\n"})
-        assert (await imported(ann, notes, audience="public"))["imported"] == 0
+        assert (await imported(ann, notes, audience="public", widen=True))["imported"] == 0
         assert (await imported(ann, notes))["by_audience"] == {"trusted": 1}
         write(notes, {"deploy.md": f"# Deploy\n{OTHER_TOKEN}\n"})
         assert (await imported(ann, notes))["imported"] == 0
