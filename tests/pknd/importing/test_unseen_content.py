@@ -113,7 +113,7 @@ async def test_a_note_with_a_token_stays_private_and_a_shared_one_keeps_its_vers
         assert (summary["imported"], names(summary["credentials"])) == (0, {"kiln.md"})
         assert [item.id for item in (await items(ann))["Kiln"]] == [item.id for item in before]
 
-        summary = await imported(ann, notes, audience="trusted", everything=True)
+        summary = await imported(ann, notes, audience="trusted", everything=True, widen=True)
         assert summary["by_audience"] == {"trusted": 3}
 
 
