@@ -24,11 +24,8 @@ from pkn_protocol.control.routes import Route
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED
 
 _T = TypeVar("_T")
-_NON_COMMENT_ERROR_CODES = frozenset({"conflict", "moved", "no-such-route"})
-"""Error codes with which the lookup of a comment says that the reference is no comment.
-
-Either the reference names an item, or the daemon is too old to look up comments.
-"""
+_NON_COMMENT_ERROR_CODES = frozenset({"conflict", "moved"})
+"""Error codes with which the lookup of a comment says that the reference names an item."""
 onward_option = click.option(
     "--onward/--no-onward",
     default=None,

@@ -48,7 +48,6 @@ from pknd.storage.store.news.awaited_texts import AwaitedText, record_matches
 from pknd.storage.store.news.rules import reason_for, reason_for_event
 from pknd.storage.store.news.unread import FoundNews, put_news
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
-from pknd.storage.store.records.discussion.remarks import IS_REMARK as IS_REMARK
 from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, get_by_rowid
 
 MAX_WATCHERS = 64

@@ -76,11 +76,6 @@ class Question:
         owner = name_author(self.owner) if self.owner else PersonName(self.carrier or self.asker)
         return PersonName(self.asker, through=owner, passed_on=True) if self.carrier else owner
 
-    @property
-    def asker_in_words(self) -> str:
-        """The asker's name, and the name of any person who forwarded it: "Anna, through Carla"."""
-        return str(self.asker_name)
-
 
 @dataclass(frozen=True, slots=True)
 class Questions:

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from dataclasses import field
 from enum import StrEnum
 
-from pkn_protocol.consents import LEADS, PARCELS
 from pkn_protocol.control.backups import Safety
 from pkn_protocol.control.deliveries import LastHeard, Undelivered
 from pkn_protocol.control.meaning import MeaningState
@@ -108,12 +107,6 @@ class OpenConsent:
     is_on: bool
     text: str
     details: str
-
-
-GIVE_LEADS = LEADS.setting
-GIVE_LEADS_WARNING = LEADS.details
-LEAVE_PARCELS = PARCELS.setting
-LEAVE_PARCELS_WARNING = PARCELS.details
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,12 +17,6 @@ from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.values import dataclass
 
 
-def kept_note_credit(speaker: str, carrier: str | None, kept_by: str) -> str:
-    """Name the people behind a kept note, as in "Bea, through Carla, kept by Anna"."""
-    through = f", through {carrier}" if carrier else ""
-    return f"{speaker}{through}, kept by {kept_by}"
-
-
 @dataclass(frozen=True, slots=True)
 class Contributor:
     """A person who wrote or signed something.

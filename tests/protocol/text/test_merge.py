@@ -10,13 +10,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.text import matching
-from pkn_protocol.text.ancestry import Ancestry, merge_versions
+from pkn_protocol.text.ancestry import Ancestry, plan_merge, run_merge
 from pkn_protocol.text.cuttings import with_left_out
 from pkn_protocol.text.differences import unified_diff
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import MergedText, marks_left, merge_tags, merge_texts, merge_values
 
 BASE = "# Sourdough\n\nFeed it daily. Keep it warm. Use rye flour.\n\nBake at 230 degrees.\n"
+
+
+def merge_versions(ancestry, versions, text_of, *, age, name):
+    return run_merge(plan_merge(ancestry, versions, age), text_of, name)
 
 
 @st.composite

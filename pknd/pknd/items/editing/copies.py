@@ -131,7 +131,7 @@ def _awaits_saved_article(db: sqlite3.Connection, version: StoredRecord, people:
 
 def replace_item_ids(parsed: ParsedContent, new_ids: Mapping[Cid, Cid]) -> ParsedContent:
     """Replace old item ids in a text with their new ids."""
-    # Earlier releases cannot follow an old id.
+    # The new readers may not have the notice that leads from an old id to the new one.
     for old_id_text, new_id_text in ((cid_text(old), cid_text(new)) for old, new in new_ids.items()):
         if parsed.text is not None and old_id_text in parsed.text:
             text = parsed.text.replace(old_id_text, new_id_text)

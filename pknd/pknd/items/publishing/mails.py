@@ -56,7 +56,7 @@ async def quote_mails(media: MediaReader, request: _Request) -> _Request:
             request = replace(request, **{name: await asyncio.to_thread(_quote_mail, media, text)})
         except CaptureError:
             if name == "append":
-                raise  # Released scripts know this code.
+                raise  # The manual promises this error's code for an addition.
     return request
 
 

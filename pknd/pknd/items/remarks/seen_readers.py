@@ -53,7 +53,7 @@ def check_readers_unchanged(
 ) -> None:
     """Raise ReadersChangedError if an item's audience has changed since the user read the item.
 
-    `shown_ids` are the versions that the user saw. Older clients do not send `shown_ids`. For those clients
+    `shown_ids` are the versions that the user saw. If a program sends none,
     the check uses `typed_ref`, the id or title that the user entered.
     """
     state = state_of(db, current_item_id(db, item))

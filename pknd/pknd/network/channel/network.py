@@ -44,7 +44,6 @@ from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import IncomingConnection, Listener
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.ports import AddressUnavailable, open_listening_sockets
-from pknd.network.channel.ports import PortInUse as PortInUse
 from pknd.network.channel.registry import ConnectionRegistry
 from pknd.network.channel.route import DIALLED_ROUTE, TOR_ADDRESS, TOR_ROUTE, Route, RouteKind
 from pknd.network.channel.tickets import Tickets

@@ -20,7 +20,7 @@ from pkn_protocol.control.mailboxes import GuestDecision
 from pkn_protocol.control.status import Alert
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.invitations.text import write_invitation
-from pkn_protocol.mailbox.files import FileKind as FileKind
+from pkn_protocol.mailbox.files import FileKind
 from pkn_protocol.mailbox.moving import has_move_notice, is_place_abandoned, members_who_followed
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams import changes as acts
