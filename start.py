@@ -133,7 +133,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         work = Path(name)
         wheel, no_editor = _build(work)
-        if no_editor and pkn.has(f"{BUILT}/editor.js") and not given.without_editor:
+        if no_editor and pkn.has("pknd/*/web/static/built/editor.js") and not given.without_editor:
             raise Failed(
                 f"{no_editor}\nYour pkn stays as it is. To update all the same, add --without-editor."
             )

@@ -54,9 +54,7 @@ def install(app: App) -> None:
     """
     manager = manager_of(app.home)
     _require_home(app)
-    # The service would start this release in the place of a newer one, whose home it may not open.
-    with app.client.accepting(Accepted.NOT_NEWER), suppress(NotRunning):
-        app.client.json(STATUS)
+    _refuse_newer_daemon(app)
     manager.install(daemon_command(app.home), errors_file(app.home))
     if find_daemon_pid(app.home) is None:
         from pkn_cli.starting import start_daemon
@@ -77,6 +75,7 @@ def remove(app: App) -> None:
     """
     manager = manager_of(app.home)
     if manager.file.exists():
+        _refuse_newer_daemon(app)
         manager.remove()
     _print_service_state(app, manager)
 
@@ -111,6 +110,12 @@ def unit(app: App) -> None:
     app.say(text.rstrip())
     if sys.stdout.isatty():
         app.note(f"save this as {file}, then: {shell_command('sudo systemctl enable --now {}', name)}")
+
+
+def _refuse_newer_daemon(app: App) -> None:
+    """Leave the service to a newer installation, whose home this release may not open."""
+    with app.client.accepting(Accepted.NOT_NEWER), suppress(NotRunning):
+        app.client.json(STATUS)
 
 
 def _require_home(app: App) -> None:
