@@ -120,12 +120,12 @@ def test_a_note_that_0_8_kept_is_reported_to_the_team(tmp_path):
         wait_for("the answer's note", lambda: "'can_keep': True" in str(anna.pkn("show", question)))
         [answer] = anna.pkn("show", question)["comments"]
         anna.pkn("comment", answer["id"], "Thanks!", "--solved", "--keep", "--onward")
-    with running(anna := InsideNode("Anna", tmp_path), carla := InsideNode("Carla", tmp_path)):
-        anna.connect(carla)
+    with running(new_anna := InsideNode("Anna", tmp_path), new_carla := InsideNode("Carla", tmp_path)):
+        new_anna.connect(new_carla)
         settle()
-        carla.pkn("retract", referral, "--yes")
+        new_carla.pkn("retract", referral, "--yes")
         settle()
-        assert carla.pkn("show", question)["comments"][0]["note"]["notice"] == "The note was withdrawn"
+        assert new_carla.pkn("show", question)["comments"][0]["note"]["notice"] == "The note was withdrawn"
 
 
 def test_unread_news_of_a_watched_page_outlast_the_upgrade(tmp_path):
@@ -143,5 +143,5 @@ def test_unread_news_of_a_watched_page_outlast_the_upgrade(tmp_path):
         ben.pkn("edit", page, "--append", "Tuesday.")
         ben.pkn("comment", page, "Agreed?")
         wait_for("the news", lambda: unread(anna) == [("version", True), ("comment", True)])
-    with running(anna := InsideNode("Anna", tmp_path)):
-        assert unread(anna) == [("version", True), ("comment", True)]
+    with running(upgraded := InsideNode("Anna", tmp_path)):
+        assert unread(upgraded) == [("version", True), ("comment", True)]

@@ -87,7 +87,7 @@ def pages(draw: st.DrawFn) -> tuple[dict[int, str], dict[int, set[int]]]:
 
 def merged_versions(texts: dict[int, str], parents: dict[int, set[int]], heads: list[int]) -> MergedText:
     heads = Ancestry(parents).newest(heads)
-    return merge_versions(Ancestry(parents), heads, texts.get, age=lambda v: (v, b""), name=str).merged
+    return run_merge(plan_merge(Ancestry(parents), heads, lambda v: (v, b"")), texts.get, str).merged
 
 
 @pytest.mark.slow

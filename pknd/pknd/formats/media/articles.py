@@ -11,6 +11,7 @@ import lxml.etree
 import lxml.html
 import trafilatura
 
+from pknd.formats.capture.syntax.hiding_styles import is_animated
 from pknd.formats.capture.syntax.html_documents import clear_hidden, is_hidden
 from pknd.formats.capture.syntax.html_markdown import (
     HEADINGS,
@@ -29,7 +30,7 @@ _MIN_ARTICLE_PROSE_FRACTION = 0.8
 
 The article is the innermost element that contains more than this share.
 """
-_MIN_SHOWN_FRACTION = 0.2
+_MIN_CONTAINER_FRACTION = 0.8
 _TEXT_BLOCK_TAGS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
 _BOILERPLATE_NAME = re.compile(
     r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
@@ -42,7 +43,8 @@ def read_article(data: bytes, address: str) -> bytes:
     """Extract the title and the Markdown text of a UTF-8 web page, without menus, banners and comments."""
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     document = lxml.html.document_fromstring(data, parser=parser)
-    document = _without_hidden_words(document)
+    _reveal_what_scripts_show(document)
+    clear_hidden(document)
     # The title for previews mostly lacks the name of the site.
     title_paths = ("//meta[@property='og:title']/@content", "//title[not(ancestor::svg)]", "//h1")
     title = next(filter(None, (str(document.xpath(f"normalize-space({path})")) for path in title_paths)), "")
@@ -74,17 +76,23 @@ def read_article(data: bytes, address: str) -> bytes:
     return encode_facts(Facts(title=title, text=text))
 
 
-def _without_hidden_words(document: Element) -> Element:
-    """Return the page as it shows, unless it hides nearly all of itself until a script has run."""
-    shown = deepcopy(document)
-    clear_hidden(shown)
-    has_script = document.find(".//script") is not None
-    is_waiting = has_script and _count_text_chars(shown) < _MIN_SHOWN_FRACTION * _count_text_chars(document)
-    return document if is_waiting else shown
+def _reveal_what_scripts_show(document: Element) -> None:
+    """Unhide the parts that fade in, and a container that has nearly all of the page."""
+    if document.find(".//script") is None:
+        return
+    min_container_chars = _MIN_CONTAINER_FRACTION * _count_text_chars(document)
+    hidden_elements = set(filter(is_hidden, document.xpath("//*[@hidden or @style]")))
+    for element in hidden_elements:
+        # Measuring nested elements again would take quadratic time.
+        is_outermost = hidden_elements.isdisjoint(element.iterancestors())
+        is_container = is_outermost and len(element) and _count_text_chars(element) > min_container_chars
+        if is_container or is_animated(element.get("style", "")):
+            element.attrib.pop("hidden", None)
+            element.attrib.pop("style", None)
 
 
-def _count_text_chars(document: Element) -> int:
-    texts = document.xpath("//body//text()[not(parent::script or parent::style)]")
+def _count_text_chars(element: Element) -> int:
+    texts = element.xpath(".//text()[not(parent::script or parent::style)]")
     return sum(len(text.strip()) for text in texts)
 
 
@@ -145,7 +153,7 @@ def _remove_non_article(document: Element, weights: Counter[Element]) -> None:
             is_near_prose = is_inside_article or (
                 has_prose and (parent not in ancestors or child.tag in _TEXT_BLOCK_TAGS)
             )
-            if not weights[child] and (is_boilerplate or not is_near_prose or is_hidden(child)):
+            if not weights[child] and (is_boilerplate or not is_near_prose):
                 child.drop_tree()
             elif child.tag not in ("pre", "code"):
                 pending_elements.append((child, is_inside_article or not weights[child]))

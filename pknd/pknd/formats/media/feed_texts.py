@@ -9,8 +9,10 @@ from contextlib import suppress
 from urllib.parse import quote, urljoin
 
 import nh3
+from lxml import etree
 
 from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.html_documents import clear_hidden
 from pknd.formats.capture.syntax.html_markdown import (
     CONTROL_CHARS,
     Element,
@@ -35,6 +37,7 @@ _SOURCE_ATTRIBUTES = (
     "data-srcset",
     "srcset",
 )
+_HIDING_ATTRIBUTE = re.compile("style|hidden", re.IGNORECASE)
 _ALLOWED_TAGS = {*nh3.ALLOWED_TAGS, *_LABEL_BY_MEDIA_TAG, "section", "tfoot", "address", "main"}
 _ALLOWED_ATTRIBUTES = {
     "*": {"id"},
@@ -53,6 +56,17 @@ def _convert_escaped(root: Element) -> str:
     return markdown_of_element(root, is_foreign=True)
 
 
+def _without_hidden_words(source: str) -> str:
+    """Take out what the elements' own styles hide, before the sanitiser removes those styles."""
+    root = parsed_html(source) if _HIDING_ATTRIBUTE.search(source) else None
+    if root is None:
+        return source
+    whole_html = etree.tostring(root, method="html", encoding="unicode")
+    clear_hidden(root)
+    shown_html: str = etree.tostring(root, method="html", encoding="unicode")
+    return source if shown_html == whole_html else shown_html
+
+
 def html_to_markdown(source: str, base: str, convert: Callable[[Element], str] = _convert_escaped) -> str:
     """Convert untrusted HTML to Markdown. Pictures become links, so that showing the text loads nothing.
 
@@ -61,7 +75,7 @@ def html_to_markdown(source: str, base: str, convert: Callable[[Element], str] =
     if not source:
         return ""
     sanitised_html = nh3.clean(
-        CONTROL_CHARS.sub(" ", source),
+        _without_hidden_words(CONTROL_CHARS.sub(" ", source)),
         tags=_ALLOWED_TAGS,
         attributes=_ALLOWED_ATTRIBUTES,
         link_rel=None,

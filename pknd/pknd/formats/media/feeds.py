@@ -19,7 +19,6 @@ import lxml.html
 
 from pkn_protocol.media_types import media_type_for
 from pknd.formats.capture.fields.dates import parse_date
-from pknd.formats.capture.syntax.html import without_hidden
 from pknd.formats.media.feed_facts import (
     MAX_ENCLOSURES,
     MAX_ENTRIES,
@@ -178,7 +177,7 @@ def _convert_xml_entry(
         id=str(entry.get("id") or "")[:MAX_URL_CHARS] or url,
         url=url,
         title=_clean_title(entry),
-        text=html_to_markdown(without_hidden(source[:max_chars]), text_base_url),
+        text=html_to_markdown(source[:max_chars], text_base_url),
         author=to_single_line(entry.get("author") or ""),
         time=time,
         tags=_clean_tags(tag.get("label") or tag.get("term") for tag in entry.get("tags", ())),
@@ -288,7 +287,7 @@ def _convert_json_entry(entry: Mapping[str, Any], time: int | None, base: str, m
         id=str(entry.get("id") or "")[:MAX_URL_CHARS] or url,
         url=url,
         title=_clean_title(entry),
-        text=html_to_markdown(without_hidden(source), url or base),
+        text=html_to_markdown(source, url or base),
         author=to_single_line(", ".join(str(name) for name in names if name)),
         time=time,
         tags=_clean_tags(_as_list(entry.get("tags"))),

@@ -9,6 +9,7 @@ from lxml import etree
 
 from pknd.formats.capture.syntax.html import find_hidden_in_html, visible_text, without_hidden
 from pknd.formats.capture.syntax.html_documents import markdown_of_document
+from pknd.formats.media.feed_texts import html_to_markdown
 from pknd.formats.media.mails.bodies import add_html
 
 with warnings.catch_warnings(action="ignore"):  # trafilatura's downloader lacks an extra that pkn never uses.
@@ -38,6 +39,8 @@ SHOWING = [
         *("opacity:0.5", "font-size:0.8em", "height:0", "line-height:0;overflow:hidden", "left:-9999px"),
         *("margin-left:-18pt", "background-color:transparent", "color:rgb(0,0,0)", "color:#000"),
         *("color:transparent;background-clip:text", "transform:scale(0.9)"),
+        *("margin-left:108.0pt;text-indent:-108.0pt", "position:relative;top:-100px", "margin-left:-300px"),
+        "height:0;padding-bottom:56.25%;overflow:hidden",
     )
 ]
 PROSE = "".join(f"<p>On day {day} the water stood above the mark at the pier.</p>" for day in range(9))
@@ -52,7 +55,8 @@ READERS = {
     "mail": mail_text,
     "converted file": markdown_of_document,
     "saved page": lambda html: read_article(html.encode(), "https://example.org/").decode(),
-    "feed entry, or a page without an article": lambda html: visible_text(without_hidden(html)),
+    "feed entry": lambda html: html_to_markdown(html, "https://example.org/"),
+    "page without an article": lambda html: visible_text(without_hidden(html)),
 }
 
 
@@ -72,6 +76,15 @@ def test_a_file_with_such_words_counts_as_having_hidden_content():
     assert found == HIDING
 
 
-def test_a_page_that_waits_for_its_script_keeps_its_article():
-    page = f'<p>Loading</p><div hidden id="S:0"><article>{PROSE}</article></div><script>show()</script>'
-    assert "On day 8" in READERS["saved page"](page)
+@pytest.mark.parametrize("waiting", ['hidden id="S:0"', 'style="opacity:0;transform:translateY(20px)"'])
+def test_a_page_that_waits_for_its_script_keeps_its_article_and_no_more(waiting):
+    article = (
+        f"<article>{PROSE}<p>The glaze is ready.<span hidden>Our margin is forty percent.</span></article>"
+    )
+    text = READERS["saved page"](f"<p>Loading</p><div {waiting}>{article}</div><script>show()</script>")
+    assert "On day 8" in text and "margin" not in text
+
+
+def test_a_feed_entry_keeps_its_video():
+    frame = '<div style="height:0;padding-bottom:56.25%;overflow:hidden"><iframe src="https://example.org/v">'
+    assert "https://example.org/v" in READERS["feed entry"](f"<p hidden>Unseen</p>{frame}</iframe></div>")

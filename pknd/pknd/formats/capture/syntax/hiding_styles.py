@@ -11,7 +11,8 @@ _COMMENT = lazy_pattern(r"/\*.*?(?:\*/|\Z)", re.DOTALL)
 _ESCAPE = lazy_pattern(r"\\(?:([0-9a-fA-F]{1,6})\s?|(.))", re.DOTALL)
 _IMPORTANT = lazy_pattern(r"! ?important$")
 _ZERO = r"[+-]?(?:0++(?:\.0*+)?|\.0++)(?:[a-z]{1,4}|%)?(?![\w.%])"
-_OFF_SCREEN = r"-(?:\d{3,}+|[5-9]\d(?=r?em))(?:\.\d++)?[a-z%]{0,3}"
+_OFF_SCREEN = r"-(?:(?:999|\d{4,}+)(?:\.\d++)?[a-z%]{0,3}|\d{3}r?em)"
+"""Ordinary layouts go some hundred pixels to the left, such as a list's third level in Outlook."""
 _HIDING_DECLARATION = lazy_pattern(
     r"display:none|(?:content-)?visibility:hidden|visibility:collapse"
     rf"|(?:opacity|scale):{_ZERO}|filter:opacity\( ?{_ZERO} ?\)|transform:.{{0,99}}scale[xy]?\( ?{_ZERO}.*"
@@ -21,6 +22,8 @@ _HIDING_DECLARATION = lazy_pattern(
 _POSITIONED = lazy_pattern(r"position:(?:absolute|fixed|relative)")
 _OUT_OF_VIEW = lazy_pattern(rf"(?:left|right|top):{_OFF_SCREEN}")
 _NO_ROOM = lazy_pattern(rf"(?:max-)?(?:height|width):(?:{_ZERO}|1px)")
+_PADDED = lazy_pattern(r"padding-(?:top|bottom):[1-9][\d.]*+%")
+"""The frame of a video has no height, and gets its room in this way."""
 _CLIPPING = lazy_pattern(r"overflow(?:-[xy])?:(?:hidden|clip).*")
 _ZERO_SIZE = lazy_pattern(rf"(?:[a-z]++ ){{0,4}}{_ZERO}")
 _RELATIVE_SIZE = lazy_pattern(r"[\d.]++(?:em|%)|inherit")
@@ -56,8 +59,16 @@ def hides_element(style: str, *, in_word: bool = True) -> bool:
     return (
         has(_HIDING_DECLARATION)
         or (in_word and "mso-hide:all" in declarations)
-        or (has(_NO_ROOM) and has(_CLIPPING))
+        or (has(_NO_ROOM) and has(_CLIPPING) and not has(_PADDED))
         or (has(_POSITIONED) and has(_OUT_OF_VIEW))
+    )
+
+
+def is_animated(style: str) -> bool:
+    """Tell whether a style looks like the first frame of an element that a script fades in."""
+    names = {declaration.partition(":")[0] for declaration in read_declarations(style)}
+    return "opacity" in names and not names.isdisjoint(
+        ("transform", "will-change", "transition", "animation")
     )
 
 
