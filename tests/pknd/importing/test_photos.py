@@ -81,9 +81,10 @@ async def test_photos_that_the_released_program_shared_lose_the_place_when_impor
 
         def as_released(db: sqlite3.Connection) -> None:
             db.execute("UPDATE source SET content = NULL, names = NULL")
-            db.execute("DELETE FROM setting WHERE key = 'sources-respelled'")
+            db.execute("DELETE FROM cleanup")
 
         await anna.env.store.write(as_released)
+    async with anna.running():
         again = await imported(anna, folder, private)
         assert (again["imported"], again["unchanged"]) == (len(FILES), 2)
         assert all("earlier version" in one["note"] for one in again["notes"])
