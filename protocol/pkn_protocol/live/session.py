@@ -12,7 +12,7 @@ The host only keeps the draft from branching. So nothing is lost while there are
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import field, replace
 
 from pkn_protocol.channel import messages as m
@@ -53,7 +53,16 @@ class LiveSession:
     Call `advance` after any other method, and at `deadline`. `advance` returns the messages to send.
     """
 
-    def __init__(self, item: Cid, me: m.Contact, since: int, tree: StepTree | None = None) -> None:
+    def __init__(
+        self,
+        item: Cid,
+        me: m.Contact,
+        since: int,
+        tree: StepTree | None = None,
+        may_join: Callable[[DeviceId, StepTree], bool] = lambda _device, _tree: True,
+    ) -> None:
+        """`may_join` tells whether a device that has none of a tree's nodes may get them now."""
+        self._may_join = may_join
         self.item = item
         self.me = me
         self.tree = tree
@@ -211,6 +220,9 @@ class LiveSession:
             or peer.summary is None
             or (peer_rank := (peer.summary.time, peer.summary.key)) > tree.rank
         ):
+            return
+        is_newcomer = peer.served_tree is not tree and tree.nodes.keys().isdisjoint(peer.summary.names)
+        if is_newcomer and not self._may_join(device, tree):
             return
         if peer.served_tree is tree:
             names = tree.order[peer.sent_nodes :]

@@ -82,6 +82,43 @@ def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> Non
         assert bruno.files_with(b"secret three") == anna.files_with(b"secret two") == []
 
 
+@pytest.mark.slow
+def test_a_late_writer_gets_no_deleted_words_and_interrupts_no_typing(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    typed = " a b c d e f g h i j k l m n o p q r s t u v w x y z a b c d e f g h"
+    with running(anna, bruno):
+        item = team_page(SHARED, anna, bruno)
+        with tab(chromium, anna, f"items/{item}/edit") as hers, tab(chromium, bruno, f"items/{item}") as his:
+            expect(hers.get_by_text("see your text before it is published")).to_be_visible()
+            for title in ("Numbat", "Weekly minutes"):
+                hers.get_by_label("Title").fill(title)
+            caret_behind(hers, "Oven")
+            hers.keyboard.insert_text(" door wombat")
+            wait_for("the steps", lambda: bool(anna.files_with(b"wombat")))
+            for _ in " wombat":
+                hers.keyboard.press("Backspace")
+            frames: list[str] = []
+            his.on(
+                "websocket", lambda socket: socket.on("framereceived", lambda text: frames.append(str(text)))
+            )
+            his.evaluate("location.href += '/edit'")
+            hers.keyboard.type(typed, delay=60)
+            expect(visual(his)).to_contain_text(f"Oven door{typed}")
+            expect(his.get_by_label("Title")).to_have_value("Weekly minutes")
+            caret_behind(his, "The end")
+            his.keyboard.type(" of it")
+            expect(visual(hers)).to_contain_text("The end of it")
+            done(hers)
+        settle()
+        assert any("door" in frame for frame in frames)
+        for word in ("wombat", "Numbat"):
+            assert word not in "".join(frames) and not bruno.files_with(word.encode())
+        wanted = SHARED.replace("Oven", f"Oven door{typed}").replace("end.", "end of it.")
+        assert own_text(bruno, item) == wanted.replace("Minutes", "Weekly minutes")
+
+
 @pytest.mark.long
 def test_a_colleagues_key_does_not_undo_a_move_of_the_caret(chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)

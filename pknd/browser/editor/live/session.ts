@@ -14,6 +14,8 @@ const POINT_MS = 100;
 const REST_MS = 3000;
 /** On Android a composition also ends without an event. */
 const COMPOSING_MS = 50;
+/** How long a tab waits for its own words to enter a new draft, before it shows that draft without them. */
+const HANDOVER_MS = 3000;
 
 export interface Earlier extends Start {
   batches: Batch[];
@@ -97,6 +99,8 @@ export class Session {
   private pointing = { timer: 0, due: Infinity, sent: "" };
   /** The draft that the editor showed before the daemon began another. */
   private former: Draft | null = null;
+  /** The tabs whose unpublished batches the new draft still lacks, and the end of the wait for them. */
+  private handover = { tabs: [] as string[], timer: 0 };
   private readonly opened: { doc: Node; shared: Node };
 
   constructor(
@@ -111,6 +115,11 @@ export class Session {
 
   get isBound(): boolean {
     return this.draft !== null && this.editor.binding.line === this.draft.line;
+  }
+
+  /** Tell whether the editor still shows the former draft, in which its typing waits. */
+  get isChangingDraft(): boolean {
+    return this.former !== null;
   }
 
   get isSettled(): boolean {
@@ -190,7 +199,7 @@ export class Session {
       this.pointing.sent = "";
       this.draft?.line.reconnected();
       if (event.key === this.draft?.key) return;
-      if (this.isBound) this.former = this.draft;
+      if (this.isBound) this.beginHandover();
       this.draft = new Draft(event, this.editor.source);
       this.versions = event.versions.join(" ");
     } else if (event.type === "people") {
@@ -206,8 +215,9 @@ export class Session {
       for (const { tab, by } of batches) this.authors.set(tab, by);
       const update =
         event.type === "loose" ? line.adopt(keep, batches) : line.receive(keep, batches, event.head);
-      if (this.former) this.follow(this.former);
-      else if (isFirst) this.desk.ready();
+      if (this.former) {
+        if (this.handover.tabs.every((tab) => line.entries.some((one) => one.tab === tab))) this.follow();
+      } else if (isFirst) this.desk.ready();
       else this.show(update);
       this.offer();
       this.desk.changed();
@@ -265,10 +275,7 @@ export class Session {
     old.line.receive(0, earlier.batches, "");
     const wanted = wantedOf(old, earlier);
     const [was, is] = [old.line.fieldsAt(earlier.known), wanted.fields];
-    const { title } = draft.line.fields;
-    const theirs = draft.textOf(draft.line.confirmed, title);
-    const since = old.textOf(old.line.docAt(earlier.known), title);
-    const merged = await this.desk.merge({ mine: old.textOf(wanted.doc, title), theirs, since });
+    const [before, after] = await this.changeOf(old, earlier.known, wanted.doc, draft);
     const fields = Object.fromEntries(
       Object.entries(is).filter(([name, value]) => value !== was[name as "title"]),
     );
@@ -277,7 +284,7 @@ export class Session {
       const { head, confirmed } = draft.line;
       if (draft !== this.draft || offered === head) return;
       offered = head;
-      const { runs, doc } = carried(draft.docOf(theirs, title), draft.docOf(merged, title), confirmed);
+      const { runs, doc } = carried(before, after, confirmed);
       const steps = runs[0].steps.length > MOST_STEPS ? fewSteps(confirmed, doc) : runs[0].steps;
       const batch = { tab: "", seq: 0, steps: encoded({ steps, fields }) };
       // A batch that every tab skips would still count as the joined draft.
@@ -288,13 +295,25 @@ export class Session {
     this.joining.set(earlier.key, offer);
   }
 
+  /** Return `draft`'s document without and with the changes that `old` has after its first `known` batches. */
+  private async changeOf(old: Draft, known: number, wanted: Node, draft: Draft): Promise<[Node, Node]> {
+    const { confirmed, base, start, fields } = draft.line;
+    const reached = old.line.docAt(known);
+    // Markdown would lose what a writer is in the middle of, such as a space or an empty line.
+    if (base === start && reached.eq(confirmed)) return [confirmed, wanted];
+    const { title } = fields;
+    const theirs = draft.textOf(confirmed, title);
+    const texts = { mine: old.textOf(wanted, title), theirs, since: old.textOf(reached, title) };
+    return [draft.docOf(theirs, title), draft.docOf(await this.desk.merge(texts), title)];
+  }
+
   /** The earlier drafts that are offered at each head, until the daemon no longer lists them. */
   readonly joining = new Map<string, () => void>();
 
   /** Share a new title or new tags. The last change counts. */
   set(fields: Fields): void {
-    if (!this.isBound) return;
-    this.draft?.line.type([], fields);
+    if (!this.isBound && !this.former) return;
+    (this.former ?? this.draft)?.line.type([], fields);
     this.offer();
   }
 
@@ -328,8 +347,22 @@ export class Session {
     this.point(POINT_MS);
   }
 
+  /** Keep the text and the caret in place until the new draft has the words of this one. */
+  private beginHandover(): void {
+    this.former = this.draft;
+    const giveUp = () => {
+      if (!this.former || !this.draft?.line.head) this.handover.tabs = [];
+      else this.follow();
+      this.desk.changed();
+    };
+    const timer = window.setTimeout(() => this.whenComposed(giveUp), HANDOVER_MS);
+    this.handover = { tabs: this.typists.map(({ tab }) => tab), timer };
+  }
+
   /** Go on in another draft. The daemon brings what was numbered in the former one, as an earlier draft. */
-  private follow({ line }: Draft): void {
+  private follow(): void {
+    const { line } = this.former as Draft;
+    clearTimeout(this.handover.timer);
     this.former = null;
     this.bind(line.entries.length ? line.confirmed : line.start);
     this.set(Object.assign({}, ...line.pending.map((one) => one.fields)));

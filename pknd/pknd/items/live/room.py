@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.live.batches import Clock, clock_covers, merge_clocks
+from pkn_protocol.live.deleted_words import may_hold_deleted_words
 from pkn_protocol.live.presence import REPEAT_SECONDS
 from pkn_protocol.live.session import LiveSession
 from pkn_protocol.live.tree import MAX_TREE_BYTES, StepTree
@@ -96,7 +97,10 @@ class Room:
             colleagues.me,
             max(min_join_time, env.now()),
             self.current_draft.tree if self.current_draft else None,
+            self._may_join,
         )
+        self._withheld_tree: StepTree | None = None
+        """A draft that a newcomer may not get. A new start takes its place."""
         self._peer_draft_deadline = env.monotonic() + (
             _PEER_DRAFT_TIMEOUT_SECONDS if self._other_announcements() else 0
         )
@@ -230,12 +234,32 @@ class Room:
     def _needs_new_draft(self) -> bool:
         if (tree := self.session.tree) is None:
             return self._env.monotonic() >= self._peer_draft_deadline or not self._other_announcements()
+        if tree is self._withheld_tree:
+            return True
         is_outdated = self.page.is_ahead_of(tree) or tree.size > MAX_TREE_BYTES // 4
         return (
             is_outdated
             and self.session.is_idle_host
             and clock_covers(self.page.published_clock, tree.merged_clock())
         )
+
+    def _may_join(self, device: DeviceId, tree: StepTree) -> bool:
+        """Keep a draft with deleted words from a newcomer. The editors then bring its text into a new start.
+
+        That makes one batch of all unpublished changes. So it is done only if they are one person's, or else
+        Done could no longer leave out the words of somebody who has left or discarded them.
+        """
+        if self._connections[device].peer.author == self.colleagues.me.author:
+            return True
+        if tree is not self._withheld_tree:
+            published = self.page.published_clock
+            tabs = (tab for tab, seq in tree.merged_clock().items() if seq > published.get(tab, 0))
+            typists = set(map(tree.author_of_tab, tabs)) - {None}
+            if len(typists) > 1 or not may_hold_deleted_words(tree.batches(tree.order)):
+                return True
+            self._withheld_tree = tree
+            self._changed.set()
+        return False
 
     def _is_peer_writer(self, connection: Connection) -> bool:
         return is_writer(self.people.view, self.circle, connection.peer.author)

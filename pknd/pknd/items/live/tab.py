@@ -148,6 +148,9 @@ class Tab:
         if (tree := self.room.session.tree) is None:
             return
         if tree is not self._sent_tree:
+            if self._sent_tree is not None:
+                # The tab would offer again what the earlier draft brings.
+                yield from self._batch_events(self._sent_tree)
             self._sent_tree = tree
             self._sent_head = b""
             versions = list(map(cid_text, tree.start.versions))
@@ -158,11 +161,7 @@ class Tab:
                 "versions": versions,
                 "held": draft_keys,
             }
-        if tree.head != self._sent_head:
-            kept_count = tree.find_fork(self._sent_head)[0]
-            self._sent_head = tree.head
-            batches = _batches_as_json(tree.batches(tree.line[kept_count:]))
-            yield {"type": "batches", "keep": kept_count, "batches": batches, "head": tree.head.hex()}
+        yield from self._batch_events(tree)
         if (side_branch := (tree.head, tree.find_unmerged_tip())) != self._sent_head_and_unmerged_tip:
             self._sent_head_and_unmerged_tip = side_branch
             if side_branch[1] is not None:
@@ -176,6 +175,13 @@ class Tab:
             self._sent_people_event = people
             yield people
         yield from self._earlier_draft_events()
+
+    def _batch_events(self, tree: StepTree) -> Iterator[Event]:
+        if tree.head != self._sent_head:
+            kept_count = tree.find_fork(self._sent_head)[0]
+            self._sent_head = tree.head
+            batches = _batches_as_json(tree.batches(tree.line[kept_count:]))
+            yield {"type": "batches", "keep": kept_count, "batches": batches, "head": tree.head.hex()}
 
     def _people_event(self, tree: StepTree) -> Event:
         room = self.room

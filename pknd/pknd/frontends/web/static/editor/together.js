@@ -21,6 +21,7 @@ const ENDED = {
 };
 
 const TOGETHER = "One person’s Done publishes the words of all who are here.";
+const ALONE = "Colleagues who press Edit here see your text before it is published.";
 const APART = "In the visual editor you write together. Here your texts are merged afterwards.";
 const EXPOSING =
   "A hidden comment in this text looks like code, so you write alone. Done merges your text with the others’.";
@@ -260,7 +261,7 @@ export class Together {
   // This comes before the listener that keeps the draft.
   typed(/** @type {HTMLTextAreaElement | Form} */ target) {
     if (target.closest("[data-visual]")) return;
-    if (this.session?.isBound) {
+    if (this.session?.isBound || this.session?.isChangingDraft) {
       if (FIELDS.some((name) => name === target.name)) {
         delete target.dataset.shared;
         this.session.set({ [target.name]: target.value });
@@ -393,6 +394,7 @@ export class Together {
     const kept = part(form, "[data-draft]");
     if (this.trouble) say([this.trouble]);
     else if (others.length && this.session) say([who, TOGETHER]);
+    else if (this.session) say([ALONE]);
     else if (others.length && !this.attachments.visual) say([who, APART]);
     else if (others.length && this.isOwn) {
       const later = element("a", { href: `${location.pathname}?draft=new` }, "Join without it");
