@@ -236,7 +236,8 @@ async def test_a_text_with_a_password_can_be_published_all_the_same(browser: Bro
     status, page = await browser.send("/write", **fields)
     assert status == 422
     assert "Publish it all the same" in page
-    status, page = await browser.send("/write", **fields, secret="yes")
+    [consent] = re.findall(r'name="secret" value="([^"]+)"', page)
+    status, page = await browser.send("/write", **fields, secret=consent)
     assert status == 200
 
 

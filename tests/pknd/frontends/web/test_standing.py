@@ -20,25 +20,25 @@ from tests.support.wiki import page as team_page
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("has_log", [False, True])
-async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, has_log: bool) -> None:
-    async with open_office(tmp_path, admin=has_log) as office:
+@pytest.mark.parametrize("is_reader", [False, True])
+async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, is_reader: bool) -> None:
+    async with open_office(tmp_path, admin=is_reader) as office:
         anna, bruno, chiara, _ = office.people
         rota = await write(anna, "Rota", "aero")
         await settle()
         async with browser_of(anna.daemon) as browser:
             form = {"name": "aero", "person": key(chiara), "sure": "yes"}
-            if has_log:
+            if is_reader:
                 await browser.send("/circles/role", **form, role="reader")
             _, page = await browser.send("/circles/remove", **form, strict="no")
-            assert ("their earlier pages stay" if has_log else "they wrote until now stays") in page
+            assert ("their earlier pages stay" if is_reader else "they wrote until now stays") in page
             assert "Chiara is out of aero" in page
         await settle()
         async with browser_of(chiara.daemon) as browser:
             _, page = await browser.get(f"/items/{rota}")
             assert not any(f'{rota}/{form}"' in page for form in ("comments", "verdict", "rating", "tags"))
             for address in ("/circle?name=aero", "/circle/people?name=aero"):
-                assert ("Anna" if has_log else "An admin") + " removed you" in (await browser.get(address))[1]
+                assert "Anna removed you" in (await browser.get(address))[1]
             for address in (f"/items/{rota}", "/folder?circle=aero&path=/", "/trash?circle=aero"):
                 assert "You are no longer in" in (await browser.get(address))[1], address
             for address in (f"/items/{rota}", "/search?q=rota", "/search", "/people", f"/people/{key(anna)}"):
