@@ -88,7 +88,7 @@ def read_archive(
 
     `progress` gets the position in the backup's file.
     """
-    # The last copies follow the end of the first archive.
+    # Backups by 0.13 and 0.14 have the last copies in a second archive.
     with tarfile.open(fileobj=stream, mode="r|", bufsize=64 * 1024, ignore_zeros=True) as archive:
         for tar_info in archive:
             content = archive.extractfile(tar_info) if tar_info.isreg() else None

@@ -308,8 +308,6 @@ class _Archive:
                     _add_to_archive(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
             self._add_file(archive, DATABASE_NAME, self._snapshot_file)
             self._add_blocks(archive)
-        # Releases up to 0.12 refuse these names, but read only the first archive.
-        with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
             for path in self._last_copies:
                 with path.open("rb") as last_copy:
                     self._add_file(archive, path.relative_to(home.folder).as_posix(), last_copy)

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import EpochKey, seal_box
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, Grant, Record
 from pkn_protocol.records.rosters import (
     name_in,
@@ -91,17 +91,6 @@ def ingest_rosters(
         changed |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_latest_roster)
         changed |= circle.id not in known_circles or known_circles[circle.id].last != circle.last
     return changed
-
-
-def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
-    """Find the stored member lists that were encrypted with a key that their circle has since replaced.
-
-    Return a map from the id of each list to the id of its key. The caller can skip these lists when a peer
-    sends them again.
-    """
-    past_epochs = {(epoch.circle, epoch.key.tag) for epoch in epochs(db)}
-    past_epochs -= {(name, circle.last.tag) for name, circle in rostered_circles(db).items()}
-    return {roster.id: roster.tag for roster in rosters(db) if (roster.circle, roster.tag) in past_epochs}
 
 
 def key_grants_for_device(
