@@ -183,3 +183,22 @@ def test_her_own_old_computer_is_marked_and_its_removal_warns(team, tmp_path, is
     settle()
     assert "computer of yours" not in output(anna, "status")
     assert "must upgrade" not in output(anna, "device", "list")
+
+
+@pytest.mark.slow
+def test_a_note_that_waits_for_her_in_the_mailbox_names_her(team, tmp_path):
+    anna, bea, carla = team
+    (drive := tmp_path / "drive").mkdir()
+    anna.pkn("team", "mailbox", "aero", str(drive))
+    for member in (bea, carla):
+        with awake(member):
+            member.connect(anna)
+            settle()
+            member.pkn("team", "mailbox", "aero", str(drive))
+    with reporting("0.13.0"), awake(bea):
+        bea.run("connect", anna.address)
+    settle(120)
+    for readers in ("Bea", "Bea,Carla"):
+        mark = anna.pkn("publish", "-m", f"# For {readers}", "--to", readers)["undelivered"]
+        assert (mark["stage"], mark["reason"]) == ("mailbox", "Bea must upgrade pkn")
+    assert output(anna, "status").count("mailbox; Bea must upgrade pkn") == 2

@@ -484,9 +484,12 @@ class Deliveries:
             reason = (
                 f"{reason}; {missing_trust}" if reason else f"{missing_trust}, so the whole text may wait"
             )
-        needs_upgrade = stage != DeliveryStage.MAILBOX and obstacles.upgrades.are_all_cut_off(readers)
-        if needs_upgrade:
-            reason = obstacles.upgrades.demand(view, readers)
+        # Old releases read a team's files in a mailbox, but may be unable to open a parcel.
+        is_posted = stage == DeliveryStage.MAILBOX
+        is_in_parcel = is_posted and audience not in view.circles
+        needs_upgrade = (is_in_parcel or not is_posted) and obstacles.upgrades.are_all_cut_off(readers)
+        if needs_upgrade or is_in_parcel:
+            reason = obstacles.upgrades.demand(view, readers) or reason
         is_doubtful = bool(helpers and self._courier.find_doubtful_readers(helpers, audience))
         is_fetched_soon = not (readers - untrusting).isdisjoint(self._network.connected_authors())
         return Undelivered(
