@@ -107,6 +107,22 @@ def resume(node: Node) -> None:
     node.pkn("status", "--review", "--yes")
 
 
+def pair_laptop(computers: Computers, desk: Node) -> Node:
+    invitation = desk.pkn("device", "invite")["invitation"]
+    computers.set_up(ReleasedNode("Laptop", computers.folder, "0.14.0"), "--join", invitation)
+    laptop = computers.old("Laptop")
+    await_page(laptop, "Handbook")
+    return laptop
+
+
+def lose_log(node: Node) -> None:
+    node.stop()
+    shutil.rmtree(node.home / "backups", ignore_errors=True)
+    damage(node, "circle_change")
+    node.run("repair", "--yes")
+    resume(node.start())
+
+
 def test_the_founders_upgrade_converts_a_team_and_its_members_lose_nothing(computers: Computers) -> None:
     anna, bruno, chiara, dario = map(computers.old, ("Anna", "Bruno", "Chiara", "Dario"))
     found(anna, bruno, dario)
@@ -227,14 +243,118 @@ def test_a_restored_backup_brings_no_removed_member_back(computers: Computers, i
     await_page(anna, "Afterwards")
 
 
+def convert_with_removed_member(computers: Computers, bruno: Node, *others: Node) -> Node:
+    """Only Bruno hears that Anna removes the last of the others. Then she converts an older backup."""
+    anna = computers.old("Anna")
+    found(anna, bruno, *others)
+    backup = str(computers.folder / "backup")
+    anna.pkn("backup", backup)
+    for other in others:
+        other.stop()
+    anna.pkn("team", "remove", "aero", others[-1].name)
+    write(anna, "Secret")
+    await_page(bruno, "Secret")
+    anna.stop()
+    bruno.stop()
+
+    Node("Anna", computers.folder).pkn("restore", backup, "--yes")
+    anna = computers.new("Anna")
+    resume(anna)
+    for other in others:
+        other.start().connect(anna)
+        await_log(other)
+    write(anna, "Outdated")
+    for other in others:
+        await_page(other, "Outdated")
+    anna.stop()
+    return anna
+
+
+@pytest.mark.parametrize("is_passed_by_member", [False, True])
+def test_who_knows_of_a_removal_writes_nothing_for_the_removed(
+    computers: Computers, is_passed_by_member: bool
+) -> None:
+    bruno, chiara = computers.new("Bruno"), computers.old("Chiara")
+    others = [computers.old("Dario"), chiara] if is_passed_by_member else [chiara]
+    anna = convert_with_removed_member(computers, bruno, *others)
+    bruno.start().connect(others[0])
+    if is_passed_by_member:
+        await_log(bruno)
+        refusal = bruno.run("publish", "-", "--to", "aero", text="# Leak").stderr
+        assert "Chiara" in refusal and "Anna" in refusal
+        assert "Chiara" in bruno.pkn("team", "show", "aero")["waiting"]
+    else:
+        # A command that changes the team first waits until the connected members have pulled its log.
+        chiara.run("team", "leave", "aero", "--dry-run")
+        write(bruno, "Meanwhile")
+        assert lacks_newest_key(chiara, bruno)
+
+    anna.start().connect(bruno)
+    for computer in (anna, bruno):
+        await_members(computer, "Bruno", *(other.name for other in others[:-1]))
+    await_page(bruno, "Outdated")
+    write(bruno, "Afterwards")
+    for title in ("Secret", "Afterwards"):
+        await_page(anna, title)
+    assert lacks_newest_key(chiara, bruno)
+
+
+def test_a_member_with_the_old_release_tells_the_founder_of_her_removal(computers: Computers) -> None:
+    bruno, chiara = computers.old("Bruno"), computers.old("Chiara")
+    anna = convert_with_removed_member(computers, bruno, chiara)
+    bruno.start().connect(chiara)
+    await_log(bruno)
+    anna.start().connect(bruno)
+    for computer in (anna, bruno):
+        await_members(computer, "Bruno")
+    write(bruno, "Afterwards")
+    await_page(anna, "Afterwards")
+    assert lacks_newest_key(chiara, bruno)
+
+
+@pytest.mark.parametrize(("both_convert", "options"), [(False, ["--past"]), (True, ["--past"]), (True, [])])
+def test_a_member_who_was_added_again_stays(
+    computers: Computers, both_convert: bool, options: list[str]
+) -> None:
+    desk, bruno = computers.old("Anna"), computers.new("Bruno")
+    desk.trust(bruno)
+    bruno.trust(desk)
+    found(desk, bruno)
+    laptop = pair_laptop(computers, desk)
+    desk.pkn("team", "remove", "aero", "Bruno", "--yes")
+    write(desk, "Secret")
+    await_page(laptop, "Secret")
+    laptop.stop()
+    bruno.stop()
+    desk.pkn("team", "add", "aero", "Bruno", *options)
+    desk.stop()
+
+    laptop = computers.new("Laptop")
+    link_of(laptop)
+    if both_convert:
+        laptop.stop()
+        desk = computers.new("Anna")
+        link_of(desk)
+        laptop.start()
+    else:
+        desk.start()
+    desk.connect(laptop)
+    write(laptop, "Converted")
+    await_page(desk, "Converted")
+    for computer in (laptop, desk):
+        await_members(computer, "Bruno")
+    bruno.start().connect(laptop)
+    write(laptop, "Afterwards")
+    await_page(bruno, "Afterwards")
+    assert members(desk) == members(laptop) == {"Bruno"}
+    assert has_page(bruno, "Handbook") and (options or not has_page(bruno, "Secret"))
+
+
 @pytest.mark.parametrize("upgrades_apart", [False, True])
 def test_the_founders_other_computer_keeps_its_say(computers: Computers, upgrades_apart: bool) -> None:
     desk, bruno, chiara = map(computers.old, ("Anna", "Bruno", "Chiara"))
     found(desk, bruno, chiara)
-    invitation = desk.pkn("device", "invite")["invitation"]
-    computers.set_up(ReleasedNode("Laptop", computers.folder, "0.14.0"), "--join", invitation)
-    laptop = computers.old("Laptop")
-    await_page(laptop, "Handbook")
+    laptop = pair_laptop(computers, desk)
     laptop.stop()
     chiara.stop()
     desk = computers.upgrade(desk)
@@ -261,10 +381,7 @@ def test_the_founders_other_computer_keeps_its_say(computers: Computers, upgrade
 def test_a_link_of_the_other_computer_outlasts_the_conversion(computers: Computers) -> None:
     desk, bruno = computers.old("Anna"), computers.new("Bruno")
     found(desk)
-    invitation = desk.pkn("device", "invite")["invitation"]
-    computers.set_up(ReleasedNode("Laptop", computers.folder, "0.14.0"), "--join", invitation)
-    laptop = computers.old("Laptop")
-    await_page(laptop, "Handbook")
+    laptop = pair_laptop(computers, desk)
     link = link_of(laptop)
     address = laptop.address
     desk = computers.upgrade(desk)
@@ -286,19 +403,35 @@ def test_a_repair_that_loses_the_log_does_not_go_back_to_the_rosters(computers: 
     anna.pkn("team", "remove", "aero", "Chiara", "--yes")
     anna.pkn("team", "role", "aero", "Bruno", "admin", "--yes")
     wait_for("the second admin", lambda: bruno.pkn("team", "show", "aero")["admin"])
-    anna.stop()
     bruno.stop()
-    shutil.rmtree(anna.home / "backups", ignore_errors=True)
-    damage(anna, "circle_change")
-    anna.run("repair", "--yes")
 
-    resume(anna.start())
+    lose_log(anna)
     assert "lacks the latest changes" in anna.run("team", "remove", "aero", "Bruno", "--yes").stderr
     assert anna.run("publish", "-", "--to", "aero", text="# Leak").returncode != 0
     assert "a team that you founded" in anna.run("team", "new", "aero").stderr
     bruno.start().connect(anna)
     await_members(anna, "Bruno")
     assert anna.pkn("team", "show", "aero")["members"][0]["admin"]
+
+
+def test_a_log_from_before_the_upgrade_is_missed_too(computers: Computers) -> None:
+    anna, bruno = computers.old("Anna"), computers.old("Bruno")
+    found(anna, bruno)
+    anna.pkn("team", "role", "aero", "Bruno", "admin", "--yes")
+    bruno.stop()
+    anna = computers.upgrade(anna)
+    lose_log(anna)
+    assert "lacks the latest changes" in anna.run("team", "show", "aero").stderr
+
+
+def test_a_lost_continuation_does_not_go_back_to_the_rosters(computers: Computers) -> None:
+    anna, bruno = computers.old("Anna"), computers.new("Bruno")
+    found(anna, bruno)
+    anna.stop()
+    bruno.pkn("team", "continue", "aero", "--yes")
+    lose_log(bruno)
+    assert "lacks the latest changes" in bruno.run("team", "show", "aero").stderr
+    assert bruno.run("publish", "-", "--to", "aero", text="# Leak").returncode != 0
 
 
 @pytest.mark.parametrize("had_upgraded", [False, True])

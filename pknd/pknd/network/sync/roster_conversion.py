@@ -1,7 +1,7 @@
 """The loop that converts the user's own circles from rosters to a log, whenever such a circle turns up.
 
-Members who hold a log take no members from rosters. So a conversion from outdated rosters would bring removed
-people back, and a computer that may be behind first catches up with a member or another own computer.
+A conversion from outdated rosters lists removed people again, and members who know better cannot write until
+that is mended. So a computer that may be behind first catches up with a member or another own computer.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> Epoc
     """Read the key that encrypts the user's new records in the circle with the id `audience`.
 
     Return None if the user is not a member, or if the circle needs a new key. Also return None if the circle
-    is a section (a subgroup of a team) that still lists people who are not in the team.
+    still lists people who must be removed.
     """
     if audience not in view.circles:
         return None

@@ -21,7 +21,6 @@ from pkn_protocol.teams.sections import (
     followed_team,
     is_added_by_team_admin,
     people_added_since,
-    people_due_for_removal,
 )
 from pkn_protocol.teams.team import AnyCircle, LogCircle, readers_of
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
@@ -51,7 +50,7 @@ from pknd.storage.store.social.people import (
     untrust_times,
 )
 from pknd.storage.store.social.reader_sets import reader_sets
-from pknd.storage.store.social.teams import known_circle, known_circles, lost_logs, teams
+from pknd.storage.store.social.teams import known_circle, known_circles, lost_logs, stale_members_of, teams
 
 _MAX_CHARS_BEFORE_KEY = 48
 """Length of a claimed name that leaves room for a key before screens cut the name."""
@@ -110,7 +109,7 @@ class PeopleView:
     lost_teams: frozenset[str] = frozenset()
     """Ids of the teams whose log a repair has lost."""
     stale_members: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
-    """By section id, the people whom the section still lists although they are not in its parent team."""
+    """By circle id, the members who are not in a section's team, or whom a conversion has brought back."""
     new_section_members: frozenset[AuthorId] = frozenset()
     """The people whom the user recently added to a section (a restricted part of a team).
 
@@ -282,10 +281,9 @@ class PeopleView:
         return people - self.stale_members[circle] if circle in self.stale_members else people
 
     def is_shut_out(self, circle: str, person: AuthorId) -> bool:
-        """Tell whether the user must not exchange a section's records with `person`.
+        """Tell whether the user must not exchange a circle's records with `person`.
 
-        That is so if the section still lists the user or `person`, although that one is no longer in the
-        parent team.
+        That is so if the user or `person` is one of its `stale_members`.
         """
         return person != self.me and not self.stale_members.get(circle, frozenset()).isdisjoint(
             (person, self.me)
@@ -455,7 +453,7 @@ def read_view(
         )
     trust_distances = reusable_view.distances if reusable_view else distances(me, trusted, blocked, vouches)
     all_circles = known_circles(db)
-    stale_members = _find_stale_members(all_circles)
+    stale_members = _find_stale_members(db, all_circles)
     own_circles, joinable = _own_and_joinable_circles(
         db,
         me,
@@ -557,11 +555,13 @@ def _past_shared_circles(
     return circle_names
 
 
-def _find_stale_members(circles: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:
+def _find_stale_members(
+    db: sqlite3.Connection, circles: Mapping[str, AnyCircle]
+) -> dict[str, frozenset[AuthorId]]:
     return {
         circle_id: people
         for circle_id, circle in circles.items()
-        if (people := people_due_for_removal(circle, circles.get(followed_team(circle) or "")))
+        if (people := stale_members_of(db, circle, circles.get(followed_team(circle) or "")))
     }
 
 

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.changes import READER, Add, Follows, Remove
-from pkn_protocol.teams.sections import followed_team, people_due_for_removal, people_to_remove
+from pkn_protocol.teams.sections import followed_team, people_to_remove
 from pkn_protocol.teams.team import AnyCircle, LogCircle, readers_of
 from pknd.social.circles.teams.team_upkeep import is_out_of_sync, may_auto_update, save_sync_time
 from pknd.social.circles.teams.team_writer import TeamWriter
@@ -17,7 +17,7 @@ from pknd.social.trust.view import is_participant
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import set_circle_choice
 from pknd.storage.store.social.people import claimed_names
-from pknd.storage.store.social.teams import known_circle, teams
+from pknd.storage.store.social.teams import known_circle, stale_members_of, teams
 
 
 def write_section(
@@ -98,13 +98,11 @@ def remove_from_sections(
 
 
 def read_stale_members(db: Connection, circle: AnyCircle | None) -> frozenset[AuthorId]:
-    """Find the members of a section who must be removed from it because they are not in its team.
+    """Find the members who are not in a section's team, or whom a conversion has brought back.
 
     This reads the database, which may have a removal that the cached `PeopleView` does not show yet.
     """
+    if circle is None:
+        return frozenset()
     team = followed_team(circle)
-    return (
-        frozenset()
-        if circle is None or team is None
-        else people_due_for_removal(circle, known_circle(db, team))
-    )
+    return stale_members_of(db, circle, None if team is None else known_circle(db, team))

@@ -159,7 +159,7 @@ def ingest_pull_reply(
         or not (is_requested or _has_room_for_changes(db, len(changes)))
     ):
         return PullResult()
-    # A person who is out of the team must not come into its section by their own answer.
+    # A person who is due for removal must not come in by their own answer.
     if peer.author != me and peer.author in read_stale_members(db, LogCircle(log, {})):
         return PullResult()
     new_changes = log.changes[len(stored_log.changes) :]

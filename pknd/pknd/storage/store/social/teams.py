@@ -11,8 +11,11 @@ from typing import NamedTuple
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
+from pkn_protocol.records.rosters import Roster
 from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
 from pkn_protocol.teams.log import ORIGINAL, ChangeLog
+from pkn_protocol.teams.outdated_rosters import missed_removals
+from pkn_protocol.teams.sections import people_due_for_removal
 from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.storage.store.settings import CONTINUATION_ROOT, HAS_LOG
 from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
@@ -101,18 +104,37 @@ def known_circle(db: sqlite3.Connection, circle: str) -> AnyCircle | None:
     """Read a named circle from its change log, or from its rosters (member lists) if it never had a log."""
     if team := team_of(db, circle):
         return team
-    return None if HAS_LOG.of(circle).exists(db) else rostered_circles(db).get(circle)
+    return None if circle in _logged_circles(db) else rostered_circles(db).get(circle)
 
 
 def known_circles(db: sqlite3.Connection) -> dict[str, AnyCircle]:
-    superseded = HAS_LOG.members(db)
+    superseded = _logged_circles(db)
     roster_circles = {name: circle for name, circle in rostered_circles(db).items() if name not in superseded}
     return {**roster_circles, **teams(db)}
 
 
 def lost_logs(db: sqlite3.Connection) -> frozenset[str]:
     """Find the circles whose log a repair has lost. They are unknown until a member brings it back."""
-    return frozenset(HAS_LOG.members(db).keys() - teams(db).keys())
+    return frozenset(_logged_circles(db) - teams(db).keys())
+
+
+def _logged_circles(db: sqlite3.Connection) -> set[str]:
+    """Find the circles whose rosters a log has superseded, whether or not that log is stored."""
+    return HAS_LOG.members(db).keys() | chosen_log_roots(db).keys()
+
+
+def converted_rosters(db: sqlite3.Connection, circle: str) -> list[Roster]:
+    """List a circle's rosters, without those that only repeat its log."""
+    return [roster for roster in rosters(db) if roster.circle == circle and not roster.changes]
+
+
+def stale_members_of(
+    db: sqlite3.Connection, circle: AnyCircle, team: AnyCircle | None
+) -> frozenset[AuthorId]:
+    """Find the members whom an admin still has to remove. `team` is the team of a section."""
+    if not isinstance(circle, LogCircle):
+        return frozenset()
+    return people_due_for_removal(circle, team) | missed_removals(circle, converted_rosters(db, circle.id))
 
 
 def circle_people(db: sqlite3.Connection) -> set[AuthorId]:
