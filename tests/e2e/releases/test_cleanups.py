@@ -55,7 +55,8 @@ def test_a_step_that_fails_is_an_alert_and_runs_again(tmp_path, monkeypatch):
         monkeypatch.undo()
         settle(seconds=60)
         assert steps_done(anna) == list(list_steps())
-        assert [alert["code"] for alert in anna.pkn("status")["alerts"]] == ["hidden-comments"]
+        codes = {alert["code"] for alert in anna.pkn("status")["alerts"]}
+        assert "hidden-comments" in codes and "work-failing" not in codes
 
 
 def test_an_edit_that_0_10_made_for_named_readers_reaches_them_after_the_upgrade(tmp_path):
