@@ -81,6 +81,9 @@ def usage_failure(error: click.UsageError, line: list[str] | None = None) -> Fai
         hint = answer if answer.endswith("?") else "; ".join(filter(None, (answer, hint)))
     elif isinstance(error, click.NoSuchOption) and error.ctx is not None:
         hint = _advise_on_option(error.ctx, error.option_name) or hint
+        if guesses.look_up(error.ctx.command.name or "", error.option_name):
+            # click's similar options would lead away from the right command.
+            message = error.message.rstrip(".")
     elif line:
         extra_words = re.fullmatch(r"Got unexpected extra arguments? \((.*)\)", message)
         hint = guesses.answer(line, extra_words[1] if extra_words else "") or hint

@@ -143,7 +143,8 @@ def _find_items(app: App, first: str, further: Sequence[str]) -> list[ItemDetail
         item = _find_unmistakable_item(app, word)
         if item is None:
             raise click.UsageError(
-                f"{word!r} could be a folder: give a folder with --folder, and an item by its reference"
+                f"{word!r} is no item, or could be a folder: give an item by its reference, "
+                "and a folder with --folder"
             )
         items.append(item)
     return list({item.item: item for item in items}.values())
