@@ -220,7 +220,7 @@ def main(words: list[str]) -> int:
             with running(author, friend):
                 trust_each_other(author, friend)
                 friend.connect(author)
-                author.pkn("import", str(top), "--yes", *(("--to", "public") if in_site else ()))
+                author.pkn("import", str(top), "--yes", "--to", "public" if in_site else "trusted")
                 count = crawl(author, friend, top, notes, in_site=in_site)
         alive, placed = count.links - len(count.dead), count.anchors - len(count.dead_anchors)
         name = "site" if in_site else "friend's page"

@@ -159,6 +159,14 @@ def _no_proxy(request: pytest.FixtureRequest) -> Iterator[None]:
         yield
 
 
+@pytest.fixture(scope="module")
+def imports_for_friends() -> Iterator[None]:
+    """Let everybody in a file's tests have set `default_audience` to `trusted`. Else imports are private."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PKN_CONFIG_DEFAULT_AUDIENCE", "trusted")
+        yield
+
+
 @pytest.fixture
 def no_forks(monkeypatch: pytest.MonkeyPatch) -> None:
     """Start new interpreters, for a test about a process's parent, inherited limits or what it loads."""

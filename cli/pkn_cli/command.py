@@ -34,7 +34,7 @@ _CHECKED_COMMANDS = frozenset(
 )
 """Commands that give others a text or file. They ask about its secrets, and take `--allow-secrets`."""
 _NOTE_COMMANDS = frozenset(("ask", "cut", "edit", "follow", "import", "move", "publish"))
-"""Commands that read in a note who may get it. They take `--as-prose`."""
+"""Commands that read in a note who may get it. They take `--as-prose` and `--allow-secrets`."""
 _READING_COMMANDS = frozenset(("diff", "get", "open", "related", "show"))
 """Commands that only read, so that a title may also mean a note from beyond the user's friends."""
 
@@ -148,7 +148,7 @@ class PknCommand(click.Command):
         if any(parameter.opts == ["text"] for parameter in self.params):
             names = ["-m", "--text", "whole_text"]
             self.params.append(_meta_option(names, metavar="TEXT", help="The same as the argument TEXT."))
-        if self.name in _CHECKED_COMMANDS:
+        if self.name in _CHECKED_COMMANDS | _NOTE_COMMANDS:
             help_text = "Share keys, passwords and hidden content without asking."
             self.params.append(_meta_option(["--allow-secrets"], is_flag=True, help=help_text))
         if self.name in _NOTE_COMMANDS:

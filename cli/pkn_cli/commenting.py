@@ -163,17 +163,16 @@ def write_mark(
 def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> Remark:
     """Send a remark, such as a comment or a rating.
 
-    If the item has just gained readers, a user on a terminal has to confirm first. A script is not asked.
+    If the item has just gained readers, a user on a terminal has to confirm first. A script is refused.
     """
     try:
         return app.call_for_result(route.of(item), request)
     except Failure as failure:
-        if failure.code != ErrorCode.WIDENS:
+        if failure.code != ErrorCode.WIDENS or not can_ask():
             raise
         current_item = _fetch_item(app, item)
-        if can_ask():
-            app.note(sanitized(failure.message))
-            confirm("Send it to these readers?", otherwise="nothing was sent")
+        app.note(sanitized(failure.message))
+        confirm("Send it to these readers?", otherwise="nothing was sent")
     return app.call_for_result(route.of(current_item.item), request)
 
 

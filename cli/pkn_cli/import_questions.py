@@ -24,7 +24,7 @@ _INDENT = " " * 5
 
 
 def ask_for_readers(folders: Sequence[str], teams: Sequence[str]) -> str:
-    """Ask who may read these folders. Return an audience, or the name that the user typed for one.
+    """Ask who may read these folders or files. Return an audience, or the name that the user typed for one.
 
     `teams` are offered too, since the user trusts nobody.
     """

@@ -35,10 +35,9 @@ def attach_pictures(app: App, note: str, published: Published, options: PublishR
         (note, *published.pictures),
         published.audience if may_be_narrowed else options.audience,
         keep_metadata=options.keep_metadata,
-        widen=options.secret,
-        share_kept=False,
+        widen=options.widen,
     )
-    if can_ask() and not options.secret:
+    if can_ask() and not options.widen:
         request, reply = ask_questions(app, replace(request, unshown=()), may_share_kept=True)
         widened = [item for item in read(ImportSummary, reply).left if item.widened]
         for item in widened:

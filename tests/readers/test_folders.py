@@ -120,13 +120,13 @@ def test_a_folder_keeps_its_choice_when_it_is_renamed(db, tmp_path):
 # The earlier choice, the readers with which the folder is followed, the request, and the new choice
 REQUESTS: dict[str, Any] = {
     "a person's answer": (None, None, {"choice": "public"}, "public"),
-    "a script's readers": (None, None, {"audience": "trusted"}, None),
-    "a script's private import": (None, None, {"audience": "private"}, None),
+    "a script's readers": (None, None, {"audience": "trusted"}, "trusted"),
+    "a script's private import": (None, None, {"audience": "private"}, "private"),
     "a script's fewer readers": ("public", None, {"audience": "trusted"}, "trusted"),
     "a script's same readers": ("trusted", None, {"audience": "trusted"}, None),
     "a script's further readers": ("private", None, {"audience": "trusted"}, None),
     "those with a yes": ("private", None, {"audience": "trusted", "widen": True}, "trusted"),
-    "a script's yes to everybody": ("private", None, {"audience": "public", "widen": True}, None),
+    "a script's yes to everybody": ("private", None, {"audience": "public", "widen": True}, "public"),
     "a script without readers": ("public", None, {}, None),
     "further readers of a followed folder": (None, "private", {"choice": "trusted"}, None),
     "fewer readers of a followed folder": (None, "public", {"choice": "trusted"}, "trusted"),
@@ -143,8 +143,8 @@ def test_an_import_chooses_for_later_files(db, case):
     assert choices.new == ([FolderChoice(NOTES, expected, 2)] if expected else [])
 
 
-@pytest.mark.parametrize(("requested", "expected"), [("private", "private"), ("trusted", "public")])
-def test_a_private_import_of_a_folder_also_ends_a_subfolders_choice(db, requested, expected):
+@pytest.mark.parametrize(("requested", "expected"), [("private", "private"), ("trusted", "trusted")])
+def test_an_import_of_a_folder_for_fewer_readers_also_ends_a_subfolders_choice(db, requested, expected):
     choices = choices_of(db, FolderChoice(DIARY, "public", 1))
     choices.add_request(ImportRequest((str(NOTES),), requested), [NOTES], 2, is_followed=False)
     choice = choices.find(DIARY)

@@ -21,11 +21,14 @@ def write(folder: Path, files) -> Path:
     return folder
 
 
-async def imported(one: Inside, *paths: Path, **request: object) -> dict[str, Any]:
+async def imported(
+    one: Inside, *paths: Path, allows_secrets: object = False, **request: object
+) -> dict[str, Any]:
     def run() -> dict[str, Any]:
         client = pkn_client.connect(one.folder)
         body = {"paths": [str(path) for path in paths], **request}
-        *_, last = client.stream("POST", "/v1/import", body=body)
+        with client.consenting(*(["all"] if allows_secrets else [])):
+            *_, last = client.stream("POST", "/v1/import", body=body)
         return dict(last["summary"])
 
     return await asyncio.to_thread(run)

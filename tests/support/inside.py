@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -13,6 +14,7 @@ from pknd.base import machine
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.storage.config.file import ConfigFile
+from pknd.storage.config.variables import read_variables
 from pknd.storage.environment import Environment
 from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import open_keys
@@ -74,7 +76,7 @@ class Inside:
             loop.clock.stop_during_work()
         random_bytes = SeededBytes(self.name)
         home = open_home(self.folder)
-        settings = {**self.settings, "listen": self.listen, "mdns": "false"}
+        settings = {**read_variables(os.environ), **self.settings, "listen": self.listen, "mdns": "false"}
         self.config = config = ConfigFile(home.config, settings)
         keys, _ = open_keys(home.keys, random_bytes=random_bytes)
         if not (database := home.folder / DATABASE_NAME).exists():

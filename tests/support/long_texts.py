@@ -52,4 +52,4 @@ def import_files(node, files, audience="private"):
     folder.mkdir(exist_ok=True)
     for name, content in files.items():
         (folder / name).write_bytes(content.encode() if isinstance(content, str) else content)
-    node.pkn("import", str(folder), "--to", audience, "--all", "--yes")
+    node.pkn("import", str(folder), "--to", audience, "--all", "--allow-secrets", "--yes")

@@ -15,7 +15,12 @@ from tests.support.harness import Node, running, wait_for
 from tests.support.lan import Host, HostNode, local_network
 from tests.windows import wine
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("namespaces"), pytest.mark.needs("wine")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.needs("namespaces"),
+    pytest.mark.needs("wine"),
+    pytest.mark.usefixtures("imports_for_friends"),
+]
 
 LARGE = random.Random(1).randbytes(9_000_000)
 

@@ -30,6 +30,8 @@ assert sys.platform == "win32"
 import win32file  # noqa: E402
 import win32security  # noqa: E402
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 @pytest.fixture(scope="module")
 def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:

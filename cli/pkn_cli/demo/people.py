@@ -117,7 +117,10 @@ class Person:
         notes_folder = self.home.parent / "gardens" / garden
         shutil.copytree(SAMPLE_NOTES_FOLDER / garden, notes_folder, copy_function=shutil.copyfile)
         notes_folder.chmod(0o700)
+        # --to would also limit the notes whose front matter says public.
+        self.pkn("config", "set", "default_audience", "trusted", show=show)
         self.pkn("import", str(notes_folder), "--yes", show=show)
+        self.pkn("config", "unset", "default_audience", show=False)
 
     def pkn(self, *words: str, text: str = "", show: bool = True, may_fail: bool = False) -> str:
         """Run a pkn command with `text` on standard input, and return its standard output.

@@ -65,7 +65,7 @@ from pknd.items.publishing.consent import Consent
 from pknd.items.remarks.note_warnings import SENT_COPY_PREFIX
 from pknd.items.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import FOLDER_NARROWINGS, FOLDER_WARNINGS
+from pknd.storage.store.settings import FOLDER_NARROWINGS
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import Source, source_at
@@ -133,10 +133,6 @@ class FolderFollower:
         """The files whose warning of a covered picture the user has not been shown yet."""
         self.unreported_notes: dict[str, Notice] = {}
         """Notices of credentials and of items that a new rule covers, which the user has not seen yet."""
-        self.unasked_warnings = UnseenWarnings(
-            env.store, FOLDER_WARNINGS.of(hash_path(folder.path)), NoticeCode.SHARED_UNASKED
-        )
-        """Warnings of passwords and hidden content that went out."""
         self.narrowing_warnings = UnseenWarnings(
             env.store, FOLDER_NARROWINGS.of(hash_path(folder.path)), NoticeCode.NARROWED
         )
@@ -621,7 +617,6 @@ class FolderFollower:
                 error_by_path |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
                 error_by_path |= {file.path: file.note for file in list_held_changes(summary)}
                 self._record_file_notes(summary)
-                await self.unasked_warnings.add(summary.notes)
                 await self.narrowing_warnings.add(summary.notes)
                 await self.record_kept_back(
                     summary, {path: stamps[path] for path in paths if path not in postponed_paths}

@@ -36,7 +36,7 @@ from pknd.followed_folders.scan import scan_folder
 from pknd.formats.capture.files.folder import mailbox_import_error
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_selection import SelectedFiles, ignored_files
-from pknd.importing.folder_choices import FolderChoices
+from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
 from pknd.importing.import_files import Importer
 from pknd.importing.kept_back.newly_private import mark_newly_private
 from pknd.importing.reporting.left_behind import (
@@ -50,10 +50,11 @@ from pknd.importing.reporting.left_behind import (
 from pknd.importing.reporting.sent_copies import sent_copy_notes
 from pknd.importing.round_trip.unpacked_exports import SHARED_EARLY_NOTICE
 from pknd.importing.structure.folder_planning import needs_folder_name_consent
-from pknd.items.publishing.consent import current_consent
+from pknd.items.publishing.consent import Consent, current_consent, with_consent
 from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.editors import lets_readers_edit
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -118,13 +119,14 @@ class FollowedFolderService:
                 "check the path",
             )
         summary = None
+        is_new = folder.path not in self._followers
         selection = SelectedFiles(
             [*scan_result.changed.values(), *scan_result.skipped_files], folder.default_audience
         )
         import_request = ImportRequest(
             (str(folder.path),),
             # A choice is about new files only.
-            request.audience if request.choice else folder.audience,
+            request.audience if request.choice or is_new else folder.audience,
             widen=request.widen,
             pages=folder.as_pages,
             folder=request.folder,
@@ -149,9 +151,8 @@ class FollowedFolderService:
             for path, file in scan_result.changed.items()
             if format_path(file.path) not in failed
         ]
-        # Only the import finds the choice of a renamed folder.
-        if folder.audience is None and folder.path not in self._followers:
-            folder = replace(folder, audience=await self._find_chosen_audience(folder.path))
+        if is_new and folder.audience is None:
+            folder = await self._with_remembered_readers(folder)
         await self._env.store.write(
             partial(ensure_set_stored, view=self._importer.people, audience=folder.audience)
         )
@@ -219,8 +220,6 @@ class FollowedFolderService:
             if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
                 text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
                 alerts.append(AlertKind.FOLDER_COVERED_PICTURE.fault(text))
-            if warnings := await follower.unasked_warnings.list_lines():
-                alerts.append(AlertKind.FOLDER_UNASKED.note(summarise_names(warnings, 3)))
             if warnings := await follower.narrowing_warnings.list_lines():
                 alerts.append(AlertKind.FOLDER_NARROWED.note(summarise_names(warnings, 3)))
             notes = [
@@ -309,23 +308,26 @@ class FollowedFolderService:
         follower = self._followers.get(path)
         current = FollowedFolder(path, None, default, DEFAULT_REST_S) if follower is None else follower.folder
         audience = request.audience or request.choice
-        if follower is None and audience is None:
-            audience = await self._find_chosen_audience(path)
         return replace(
             current,
             audience=current.audience if audience is None else find_audience(self._importer.people, audience),
-            asks_about_unshown=current.asks_about_unshown or request.unshown is not None,
-            default_audience=current.default_audience
-            if widens_audience(current.default_audience, default)
-            else default,
             quiet_seconds=current.quiet_seconds if request.rest_s is None else request.rest_s,
             as_pages=current.as_pages if request.pages is None else request.pages,
             is_mount=await run_in_own_thread(lambda: os.path.ismount(path)),
         )
 
-    async def _find_chosen_audience(self, path: Path) -> str | None:
-        choice = await self._env.store.read(lambda db: FolderChoices(db).find(path))
-        return None if choice is None else choice.audience
+    async def _with_remembered_readers(self, folder: FollowedFolder) -> FollowedFolder:
+        """Give a folder the readers that its first import has found for it, even under an earlier name."""
+        choice = await self._env.store.read(lambda db: FolderChoices(db).find(folder.path))
+        if choice is None:
+            return folder
+        if choice.audience == PUBLIC != folder.default_audience:
+            # Later files must not become public by a command that does not say so.
+            choice = FolderChoice(folder.path, PRIVATE, self._env.now(), is_default=True)
+            await self._env.store.write(partial(remember_choice, choice=choice))
+        if choice.is_default:
+            return replace(folder, default_audience=choice.audience)
+        return replace(folder, audience=choice.audience)
 
     def _find_follower(self, path: str) -> FolderFollower:
         # A folder that is away cannot be resolved, so the path is also tried as it was given.
@@ -344,7 +346,9 @@ class FollowedFolderService:
         folder = follower.folder
         self._followers[folder.path] = follower
         follow_coroutine = run_with_restarts(f"folder {format_path(folder.path)}", follower.run)
-        self._tasks[folder.path] = asyncio.ensure_future(follow_coroutine)
+        # A task inherits its context, but the yes of the request that starts it does not cover later files.
+        with with_consent(Consent()):
+            self._tasks[folder.path] = asyncio.ensure_future(follow_coroutine)
 
     async def _stop_follower(self, path: Path) -> None:
         self._followers.pop(path, None)
@@ -401,11 +405,10 @@ class FollowedFolderService:
             gone_items = {file.path: parse_cid(file.id) for file in gone}
             return sent_copy_notes(db, people, changed_items | gone_items)
 
-        unasked = await follower.unasked_warnings.take()
         narrowed = await follower.narrowing_warnings.take()
         paths_and_notes = (
             *follower.picture_warnings.items(),
-            *(narrowed | dict(follower.file_notes) | unasked | follower.unreported_notes).items(),
+            *(narrowed | dict(follower.file_notes) | follower.unreported_notes).items(),
         )
         notes = [FileNote(path, note) for path, note in paths_and_notes]
         follower.unreported_picture_paths.clear()

@@ -430,6 +430,8 @@ class FileScanner:
     ) -> AudienceRules:
         scan = self._scan
         requested, keeps_existing = self._request_for(db, source, path)
+        if parsed.audience is not None and self._may_state_audience(db, parsed.audience, source, path):
+            requested = None
         rules = AudienceRules(
             scan.default_audience,
             requested,
@@ -443,6 +445,19 @@ class FileScanner:
             people=self._scan.people,
         )
         return self._interned_rules.setdefault(rules, rules)
+
+    def _may_state_audience(
+        self, db: sqlite3.Connection, stated: str, source: Source | None, path: Path
+    ) -> bool:
+        """Tell whether the audience that a file states counts without a limit from its folder."""
+        scan = self._scan
+        if scan.requested_audience is not None:
+            return False
+        if source is not None and audience_of_source(db, source) == stated:
+            return True
+        if (choice := scan.find_choice(path)) is not None:
+            return choice.is_default
+        return source is not None or path in scan.named_paths
 
     def _request_for(
         self, db: sqlite3.Connection, source: Source | None, path: Path

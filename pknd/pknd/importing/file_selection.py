@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import field
 from pathlib import Path
 
@@ -47,12 +47,19 @@ class SelectedFiles:
     """Paths whose published files had been missing for a while before another file took their place."""
 
 
-def walk_request(request: ImportRequest) -> Iterator[FoundFile]:
+def walk_request(request: ImportRequest, *, allows_secrets: bool) -> Iterable[FoundFile]:
     """Walk the files and folders that a request names; blocking."""
+    roots = [Path(path) for path in request.paths]
     forced_paths = frozenset(map(Path, request.also))
-    return walk(
-        [Path(path) for path in request.paths], include_all=request.everything, included_paths=forced_paths
-    )
+    if allows_secrets or not request.everything:
+        return walk(roots, include_all=request.everything, included_paths=forced_paths)
+    # Everything but secrets. A folder that is let in may have further files that are left out.
+    while True:
+        found = list(walk(roots, included_paths=forced_paths))
+        harmless = {file.path for file in found if file.skip_reason is not None and not file.is_secret}
+        if harmless <= forced_paths:
+            return found
+        forced_paths |= harmless
 
 
 def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:

@@ -22,12 +22,14 @@ class FolderChoice(NamedTuple):
     folder: Path
     audience: str
     time: int
+    is_default: bool = False
+    """Whether the user never named this audience for the folder. One that a file states then comes first."""
 
 
 def remember_choice(db: sqlite3.Connection, choice: FolderChoice) -> None:
     # By a hash, since a retraction leaves no path behind.
     for key in filter(None, (hash_path(choice.folder), _hash_inode(choice.folder))):
-        FOLDER_READERS.of(key).put(db, [choice.audience, choice.time])
+        FOLDER_READERS.of(key).put(db, list(choice[1:]))
 
 
 def _hash_inode(folder: Path) -> bytes | None:
@@ -71,17 +73,19 @@ class FolderChoices:
         self, request: ImportRequest, folders: Collection[Path], now: int, *, is_followed: bool
     ) -> None:
         """Take up what a request says about the readers of the folders that it names."""
-        audiences = {
-            folder: request.choice or self._replacing_audience(request, folder) for folder in folders
-        }
-        for folder, audience in audiences.items():
-            if audience and (is_followed or self._may_outlast_import(request, folder, audience)):
+        audience = request.choice or request.audience
+        if audience is None:
+            return
+        may_widen = request.widen or is_followed
+        for folder in folders:
+            is_due = request.choice or self._is_replaced(folder, audience, may_widen=may_widen)
+            if is_due and (is_followed or not self._widens_followed_folder(folder, audience)):
                 self.add(FolderChoice(folder, audience, now))
 
     def add(self, choice: FolderChoice, *, is_lasting: bool = True) -> None:
         if is_lasting:
             self.new.append(choice)
-        self._stored[hash_path(choice.folder).hex()] = [choice.audience, choice.time]
+        self._stored[hash_path(choice.folder).hex()] = list(choice[1:])
         self._found.clear()
 
     def find_at(self, folder: Path) -> FolderChoice | None:
@@ -108,22 +112,20 @@ class FolderChoices:
             self._found[folder] = _combine_choices(list(filter(None, choices)))
         return self._found[folder]
 
-    def _may_outlast_import(self, request: ImportRequest, folder: Path, audience: str) -> bool:
-        """Tell whether later files may get the readers of a single import, which no plan has said."""
-        if request.choice is None and audience == PUBLIC:
-            return False
-        return not any(
+    def _widens_followed_folder(self, folder: Path, audience: str) -> bool:
+        """Tell whether remembering one import's readers would add readers to files that go out unasked."""
+        return any(
             widens_audience(followed.audience or followed.default_audience, audience)
             for followed in self._followed
             if folder.is_relative_to(followed.path)
         )
 
-    def _replacing_audience(self, request: ImportRequest, folder: Path) -> str | None:
-        """Return the audience of a script's request if it must replace a choice, which is outdated then."""
-        if request.audience is None or not self._stored:
-            return None
-        if (choice := self.find(folder)) is None:
-            # A subfolder may have a choice.
-            return PRIVATE if request.audience == PRIVATE else None
-        is_allowed = request.widen or not widens_audience(choice.audience, request.audience)
-        return request.audience if is_allowed and request.audience != choice.audience else None
+    def _is_replaced(self, folder: Path, audience: str, *, may_widen: bool) -> bool:
+        """Tell whether a request's audience takes the place of what a folder remembers."""
+        choice = self.find(folder)
+        if choice is None:
+            return True
+        if audience == choice.audience:
+            return choice.is_default
+        # Remembering `public` gives nothing away, since it must be said again.
+        return may_widen or audience == PUBLIC or not widens_audience(choice.audience, audience)

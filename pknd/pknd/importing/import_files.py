@@ -98,13 +98,10 @@ class Importer:
     ) -> AsyncGenerator[Progress | Sequence[FileDecision], None]:
         """Decide on the files of `roots` as an import for `audience` would. Yield the decisions last."""
         paths = tuple(map(str, roots))
-        request = ImportRequest(paths, audience, dry_run=True, widen=True, share_kept=False, unshown=())
+        request = ImportRequest(paths, audience, dry_run=True, widen=True, unshown=())
         async with self._caches.lend(roots, is_plan=True) as cache:
             job = replace(
-                self._make_job(request, ConvertedExports(), cache, None),
-                unmoved_paths=unmoved_paths,
-                is_script_move=not current_consent().can_ask,
-                allows_secrets=current_consent().covers_all,
+                self._make_job(request, ConvertedExports(), cache, None), unmoved_paths=unmoved_paths
             )
             try:
                 async with aclosing(self._plan(job)) as planning:
@@ -178,14 +175,14 @@ class Importer:
                 yield planned
         read, matched, plan = planned
         if request.dry_run:
-            summary = await asyncio.to_thread(lambda: report(job, read, matched, plan, preview(read, plan)))
+            summary = await asyncio.to_thread(lambda: report(job, read, plan, preview(read, plan)))
             await asyncio.to_thread(prepare_import, job, read.scan, plan)
             yield summary
             return
         async with aclosing(apply_plan(job, read, matched, plan)) as writing:
             while isinstance(applied := await anext(writing), Progress):
                 yield applied
-        yield await asyncio.to_thread(report, job, read, matched, plan, applied)
+        yield await asyncio.to_thread(report, job, read, plan, applied)
 
     async def _plan(self, job: ImportJob) -> AsyncGenerator[Progress | _Planned, None]:
         found = await asyncio.to_thread(find_files, job)
@@ -209,6 +206,7 @@ class Importer:
     ) -> ImportJob:
         if selection is None:
             check_writer(self.people, request.audience or request.choice)
+        is_automatic = selection is not None and selection.keeps_audience
         return ImportJob(
             self._env,
             self._publisher,
@@ -219,8 +217,9 @@ class Importer:
             self._config.config.default_audience if selection is None else selection.default_audience,
             cache,
             selection,
+            allows_secrets=current_consent().covers_all,
             reads_as_prose=current_consent().reads_as_prose,
-            has_own_default=self._config.is_set("default_audience"),
+            has_own_default=is_automatic or self._config.is_set("default_audience"),
         )
 
 

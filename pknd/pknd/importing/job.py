@@ -39,14 +39,12 @@ class ImportJob:
     selection: SelectedFiles | None = None
     unmoved_paths: Container[Path] | None = None
     """Set when a folder is to get more readers: the files whose items keep their readers in any case."""
-    is_script_move: bool = False
-    """Whether a script gives a folder more readers. The less certain findings do not stop it."""
     allows_secrets: bool = False
-    """Whether the user gives a folder more readers whatever its files hold."""
+    """Whether the user shares the files whatever they hold."""
     reads_as_prose: bool = False
     """Whether the user overrules the lines of prose that look like a mark for private notes."""
     has_own_default: bool = False
-    """Whether the user has set `default_audience`."""
+    """Whether the user has set `default_audience`, or it is that of a folder that is followed already."""
 
     @property
     def roots(self) -> list[Path]:

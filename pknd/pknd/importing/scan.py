@@ -47,7 +47,7 @@ from pknd.items.sources.canonical_paths import EXPORTS_ROOT
 from pknd.items.sources.files import digest_of_file
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import choose_audience
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import (
@@ -175,6 +175,10 @@ class ImportScan:
     """If true, an item keeps its audience unless its file states one. See `SelectedFiles`."""
     may_widen: bool = False
     choices: FolderChoices | None = None
+    answer: str | None = None
+    """The user's answer to who may read the named paths."""
+    has_own_default: bool = True
+    """Whether `default_audience` counts. Otherwise a new file for which nothing names readers is private."""
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     content_cache: ContentCache = field(default_factory=ContentCache)
     parse_cache: ParseCache = field(default_factory=ParseCache)
@@ -219,9 +223,28 @@ class ImportScan:
             file.rules, file.old_audience, all_limits, (*self._consents.get(number, ()), *assuming)
         )
 
+    def find_choice(self, path: Path) -> FolderChoice | None:
+        return None if self.choices is None else self.choices.find(path.parent)
+
+    def is_unchosen(self, path: Path) -> bool:
+        """Tell whether neither the request, a setting nor its folder says who may read a new file."""
+        is_said = self.requested_audience or self.answer or self.has_own_default
+        return not is_said and self.find_choice(path) is None
+
+    def lacks_yes_to_public(self, path: Path) -> bool:
+        """Tell whether a file's folder remembers `public`, which a command must say again for new files."""
+        if self.keeps_audience or self.requested_audience or PUBLIC in (self.answer, self.default_audience):
+            return False
+        choice = self.find_choice(path)
+        return choice is not None and choice.audience == PUBLIC
+
     def chosen_audience(self, path: Path) -> str | None:
         """Return the audience that a new file gets from a choice about its folder, if that choice counts."""
-        choice = None if self.choices is None else self.choices.find(path.parent)
+        if self.is_unchosen(path) or self.lacks_yes_to_public(path):
+            return PRIVATE
+        choice = self.find_choice(path)
+        if choice is None and self.requested_audience is None:
+            return self.answer
         if choice is None or choice.audience == self.requested_audience:
             return None
         if self.requested_audience is None:
@@ -351,6 +374,7 @@ def begin_scan(
     now: int,
     keeps_audience: bool,
     is_followed: bool,
+    has_own_default: bool,
 ) -> ImportScan:
     """Create the empty scan for an import of `paths`.
 
@@ -395,6 +419,8 @@ def begin_scan(
         keeps_audience=keeps_audience,
         may_widen=bool(request.widen),
         choices=choices,
+        answer=request.choice,
+        has_own_default=has_own_default,
         converted=converted,
         parse_cache=parse_cache,
     )

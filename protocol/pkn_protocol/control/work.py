@@ -27,8 +27,10 @@ class ImportRequest:
     imports the files that are usually left out: secrets, caches, and files that an ignore file names. Without
     `everything`, `also` names single such files to import.
 
-    Without `audience`, a file that was imported before keeps its item's audience. `widen` is the user's
-    consent to giving the files more readers than they had. A missing or null `widen` means no.
+    Without `audience`, a file that was imported before keeps its item's audience. A new one gets the readers
+    that its folder remembers, except `public`; else a `default_audience` that the user has set; else none.
+    `widen` is the user's consent to giving the files more readers than they had. A missing or null `widen`
+    means no. Secrets are shared only with the header `Pkn-Consent: all`, even with `everything`.
     """
 
     paths: tuple[str, ...]
@@ -63,17 +65,17 @@ class ImportRequest:
     share_kept: bool | None = None
     """Whether the user agrees to share the files that an earlier import held back from readers.
 
-    Null shares all these files, except a file that has the text of a private item.
+    Null means no.
     """
     choice: str | None = None
-    """The user's answer to who may read the folders in `paths`, which `ImportSummary.unchosen` asks for.
+    """The user's answer to who may read `paths`, which `ImportSummary.unchosen` asks for.
 
     New files get these readers, also in later imports that give no `audience`. Existing items keep theirs.
     """
     unshown: tuple[str, ...] | None = None
     """The paths from `ImportSummary.unshown` that the user agrees to share. The others get no new readers.
 
-    Null shares all such files, with a warning.
+    Null agrees to none, and says that the user was not asked.
     """
     own_place: bool = False
     """Without `folder`, a new folder gets a place under its own name.
@@ -350,7 +352,7 @@ class ImportSummary:
     `notes` has the same messages.
     """
     unchosen: tuple[str, ...] = ()
-    """In a dry run, the new folders for which neither the request nor a setting says who may read them."""
+    """In a dry run, the paths whose new files stay private, since nothing says who may read them."""
     places: Mapping[str, str] = field(default_factory=dict)
     """The folder of the tree that pkn has chosen for each newly imported folder, unless that is the top."""
     offered_teams: tuple[str, ...] = ()

@@ -11,7 +11,7 @@ import pytest
 from tests.support.harness import Node, running, wait_for
 from tests.support.lan import HostNode, ip, local_network
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 def cures(node):

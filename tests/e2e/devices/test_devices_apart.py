@@ -44,7 +44,7 @@ def vaults(folder: Path, **texts: str) -> tuple[Path, Path]:
 
 
 async def bring_in(machine: Inside, folder: Path) -> None:
-    async for _ in machine.daemon.import_export.work.import_paths(ImportRequest((str(folder),))):
+    async for _ in machine.daemon.import_export.work.import_paths(ImportRequest((str(folder),), "trusted")):
         pass
 
 

@@ -16,6 +16,8 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import pdf
 from tests.support.released import ReleasedNode
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 _REST_SECONDS = 60
 """The background reader rests as long as a file took, which on a busy machine is seconds."""
 
@@ -36,7 +38,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
     with running(anna, bruno):
         anna.connect(bruno)
         trust_each_other(anna, bruno)
-        told = anna.run("import", str(folder), "--yes").stderr
+        told = anna.run("import", str(folder), "--allow-secrets", "--yes").stderr
         scan = "scan.pdf: its words are not searched: it has only pictures"
         assert "2 files gave no text" in told and scan in told and "no reader for its format" in told
         settle(_REST_SECONDS)
@@ -98,11 +100,11 @@ def test_hidden_parts_are_told_before_and_a_page_stands_for_its_original(tmp_pat
     )
     anna = InsideNode("Anna", tmp_path)
     with running(anna):
-        asked = ("import", str(folder), "--to", "public", "--kind", "page")
+        asked = ("import", str(folder), "--to", "public", "--kind", "page", "--allow-secrets")
         assert "still holds hidden text" in str(anna.pkn(*asked, "--dry-run"))
         anna.pkn(*asked, "--yes")
         assert [hit["kind"] for hit in anna.pkn("query", "sweep", "--local")["hits"]] == ["page"]
-        item = anna.pkn("publish", str(tmp_path / "shed.html"))["id"]
+        item = anna.pkn("publish", str(tmp_path / "shed.html"), "--allow-secrets")["id"]
         assert anna.pkn("show", item)["excerpt"].split() == ["Rake", "hoe", "spade", "fork"]
         assert anna.titles("spade", "--local") and not anna.titles("qqa", "--local")
         (tmp_path / "other.docx").write_bytes(handbook("Other", b""))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -25,7 +24,7 @@ from tests.support.photos import MAKER, photo
 from tests.support.released import ReleasedNode
 from tests.support.uploads import confirm, drop
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 KILN = bytes(mail("Kiln", "Close the valve.", files={"crack.jpg": photo("JPEG")}))
 KILN_UTF16 = KILN.decode().replace("\n", "\r\n").encode("utf-16")
@@ -111,11 +110,9 @@ def test_a_mail_that_powershell_saved_becomes_a_page(anna, bea, tmp_path, way: s
     assert received(bea) == ["Kiln", "crack.jpg"]
 
 
-def test_the_warning_about_a_piped_password_says_how_to_take_it_back(anna, bea) -> None:
+def test_a_piped_mail_with_a_password_is_refused(anna, bea) -> None:
     source = mail("VPN", "The password is Tr0ub4dor-x9", files={"crack.jpg": photo("JPEG")})
-    warning = anna.run("publish", "-", text=str(source)).stderr
-    [item] = re.findall(r"retract (\w+)` takes it back", warning)
-    anna.pkn("retract", item, "--yes")
+    assert "--allow-secrets" in anna.run("publish", "-", text=str(source)).stderr
     assert received(bea) == []
 
 
@@ -273,9 +270,9 @@ def test_attachments_pass_the_check_one_by_one(anna, bea, tmp_path) -> None:
     }
     folder = write(tmp_path / "notes", {name: bytes(message) for name, message in files.items()})
     report = anna.run("import", str(folder), "--yes").stderr
-    assert f"{Path('opaque.eml/old.doc')}: the file still holds" in report
+    assert f"{Path('opaque.eml/old.doc')} gets no new readers" in report
     assert '"id_rsa" is not attached' in report
-    assert received(bea) == ["Opaque", "Token", "Zip", "old.doc"]
+    assert received(bea) == ["Opaque", "Token", "Zip"]
     assert "GitHub token" in anna.run("publish", "-", text=str(files["link.eml"])).stderr
     assert 'the attachment "old.doc" holds' in anna.run("publish", "-", text=str(files["opaque.eml"])).stderr
     assert "Link" not in received(bea)
@@ -285,7 +282,7 @@ def test_the_file_of_a_mail_is_shared_only_on_request_and_with_a_warning(anna, b
     sealed = b"Subject: Sealed\nMIME-Version: 1.0\n"
     sealed += b"Content-Type: multipart/encrypted; boundary=b\n\n--b\n\nxx\n--b--\n"
     folder = write(tmp_path / "notes", {"kiln.eml": KILN, "sealed.eml": sealed})
-    warning = anna.run("publish", str(folder / "kiln.eml"), "--kind", "file").stderr
+    warning = anna.run("publish", str(folder / "kiln.eml"), "--kind", "file", "--allow-secrets").stderr
     assert "all its headers" in warning and "location" in warning
     path = str(folder / "sealed.eml")
     refusals = [anna.run("publish", path, "--yes"), anna.run("publish", "-", text=sealed.decode())]
@@ -296,7 +293,7 @@ def test_the_file_of_a_mail_is_shared_only_on_request_and_with_a_warning(anna, b
     for refusal in refusals:
         assert refusal.returncode == 1 and "--kind file" in refusal.stderr, refusal
     assert listed(anna) == [("Kiln", "file", "trusted"), ("Sealed", "file", "private")]
-    anna.pkn("move", "Sealed", "--to", "trusted", "--kind", "file", "--yes")
+    anna.pkn("move", "Sealed", "--to", "trusted", "--kind", "file", "--allow-secrets", "--yes")
     assert listed(anna) == [("Kiln", "file", "trusted"), ("Sealed", "file", "trusted")]
 
 
@@ -354,7 +351,7 @@ def test_a_sender_cannot_reach_the_publisher_s_notes(anna, bea, tmp_path, way: s
 @pytest.mark.parametrize("command", ["publish", "import"])
 def test_another_mail_in_a_shared_file_s_place_becomes_a_page(anna, tmp_path, command: str) -> None:
     path = write(tmp_path / "notes", {"last.eml": KILN}) / "last.eml"
-    item = anna.pkn("publish", str(path), "--kind", "file")["item"]
+    item = anna.pkn("publish", str(path), "--kind", "file", "--allow-secrets")["item"]
     path.write_bytes(bytes(mail("Glaze", "More feldspar.")))
     anna.pkn(command, str(path), "--yes")
     assert listed(anna) == [("Glaze", "page", "trusted")]

@@ -12,7 +12,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import film, pdf
 from tests.support.photos import photo
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 @pytest.fixture(scope="module")

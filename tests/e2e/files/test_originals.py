@@ -12,6 +12,8 @@ import pytest
 from tests.support.harness import CommandFailed, running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 @pytest.fixture
 def film(tmp_path: Path) -> Path:
@@ -120,7 +122,7 @@ def test_a_file_that_was_let_go_of_is_taken_in_again(film: Path, tmp_path: Path)
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
-        ann.pkn("import", str(film), "--to", "public", "--yes")
+        ann.pkn("import", str(film), "--to", "public", "--allow-secrets", "--yes")
         [item] = ann.pkn("list")["items"]
         film.rename(tmp_path / "elsewhere.bin")
         with pytest.raises(CommandFailed, match="no connected computer"):

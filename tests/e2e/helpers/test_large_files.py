@@ -22,7 +22,7 @@ from tests.support.inside_node import settle
 from tests.support.named_readers import reads, save_picture, whole_files
 from tests.support.steps import counted_work
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 FILM_BYTES = 6_000_000
 

@@ -8,7 +8,7 @@ from tests.support.folders import write
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 def test_a_tree_is_planned_listed_and_rearranged(tmp_path):

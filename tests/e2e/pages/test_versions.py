@@ -10,7 +10,7 @@ import pytest
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 @pytest.fixture

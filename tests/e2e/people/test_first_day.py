@@ -32,7 +32,7 @@ def test_a_guess_works_or_names_the_right_command(tmp_path):
     anna, ben = InsideNode("Anna", tmp_path), InsideNode("Ben", tmp_path)
     with running(anna, ben):
         link(anna, ben)
-        anna.pkn("import", str(tmp_path / "til"), "-y")
+        anna.pkn("import", str(tmp_path / "til"), "--to", "trusted", "-y")
         ben.publish("# Rebase\n\nIt moves commits.\n")
         settle()
         assert [item["title"] for item in anna.pkn("ls", "Ben")["items"]] == ["Rebase"]

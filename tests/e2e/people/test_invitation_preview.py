@@ -24,7 +24,7 @@ def people(tmp_path: Path) -> Iterator[People]:
     (notes / "scan.bin").write_bytes(b"\0\1rash")
     (notes / "doctor.md").write_text("# Doctor\n\nThe rash is back.\n\n![Scan](scan.bin)\n")
     with running(anna := InsideNode("Anna", tmp_path), guest := InsideNode("Guest", tmp_path)):
-        anna.pkn("import", str(notes), "--yes")
+        anna.pkn("import", str(notes), "--to", "trusted", "--yes")
         guest.publish("# Diary\n\nAnna has a rash.")
         yield anna, guest
 
@@ -48,7 +48,7 @@ def test_a_terminal_asks_both_sides(people: People, tmp_path: Path, monkeypatch:
         [*_, invitation] = anna.pkn("invite", "list")["invitations"]
         assert "- Diary" in guest.run("join", invitation["invitation"], text="\n").stderr
         # Another import must not undo it.
-        anna.pkn("import", str(tmp_path / "notes"), "--yes")
+        anna.pkn("import", str(tmp_path / "notes"), "--to", "trusted", "--yes")
         assert (titles(friend), titles(guest)) == (set(), {"Diary"})
         assert {"Doctor", "Diary"} <= titles(anna)
 

@@ -120,7 +120,7 @@ async def test_old_invitations_go_and_own_items_stay(tmp_path: Path) -> None:
         for audience in ("private", "trusted", "public"):
             await note(anna, audience, audience)
         (path := tmp_path / "kale.md").write_text("# Kale\n")
-        _ = [step async for step in a.import_export.work.import_paths(ImportRequest((str(path),)))]
+        _ = [step async for step in a.import_export.work.import_paths(ImportRequest((str(path),), "trusted"))]
         await a.network.invitations.invite(InviteRequest())
         for days, states in ((31, ["expired", "open"]), (366, ["open"])):
             anna.offset = days * DAY

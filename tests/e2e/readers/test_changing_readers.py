@@ -13,7 +13,7 @@ from tests.support.named_readers import TO_BOTH, reads, save_picture
 from tests.support.named_readers import trio as trio
 from tests.support.page import read_view
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 def has_picture(reader, title):
@@ -60,7 +60,7 @@ def test_a_no_about_a_password_says_who_has_the_new_version(trio, tmp_path):
     anna, ben, carla = trio
     text = "# Guest wifi\n\nIn the hall.\nPassword: Tulpe-4471-Regen\n"
     path = str(write(tmp_path, {"wifi.md": text}) / "wifi.md")
-    anna.pkn("publish", path, "--to", "Ben", "--yes")
+    anna.pkn("publish", path, "--to", "Ben", "--allow-secrets")
     write(tmp_path, {"wifi.md": f"{text}\nAlso in the garden.\n"})
     for outcome in ("published for its earlier readers", "nothing was changed"):
         screen = " ".join(on_terminal(anna, "publish", path, *TO_BOTH, typed="y\nn", check=False).split())

@@ -18,7 +18,7 @@ from tests.support.inside import Inside, until_so
 from tests.support.inside_node import InsideNode
 from tests.support.page import browser_of
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 LINE = "Access: through the cellar"
 CABIN = f"# Cabin\n\n{LINE}\n\nBring boots.\n"
@@ -54,6 +54,8 @@ def test_a_script_is_warned_and_needs_the_option(anna: InsideNode, notes: Path) 
 
     anna.pkn("move", "Cabin", "--to", "trusted", "--yes", "--as-prose")
     anna.pkn("import", str(notes), "--to", "trusted", "--yes", "--as-prose")
+    assert shared(anna) == {"Cabin"}
+    anna.pkn("import", str(notes), "--to", "trusted", "--yes", "--as-prose", "--allow-secrets")
     assert shared(anna) == {"Cabin", "Wi-Fi"}
 
 

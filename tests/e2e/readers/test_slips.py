@@ -14,6 +14,8 @@ from tests.support.inside_node import InsideNode
 from tests.support.released import ReleasedNode
 from tests.support.shells import interactive, read_until
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 @pytest.fixture(scope="module")
 def anna(tmp_path_factory):

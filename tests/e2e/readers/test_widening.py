@@ -10,6 +10,8 @@ import pytest
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 @pytest.fixture(scope="module")
 def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:

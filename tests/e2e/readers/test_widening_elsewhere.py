@@ -18,7 +18,7 @@ from tests.support.photos import photo
 from tests.support.settling import settle
 from tests.support.titles import titles
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 @pytest.fixture

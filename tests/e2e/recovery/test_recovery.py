@@ -148,7 +148,7 @@ def test_friends_give_back_a_lost_database_and_files_go_on_with_their_items(
     def at_bens() -> list[tuple[str, str]]:
         return sorted((one["title"], one["item"]) for one in ben.pkn("list", "--limit", "50")["items"])
 
-    ada.pkn("import", str(folder), "--yes")
+    ada.pkn("import", str(folder), "--to", "trusted", "--yes")
     published = ada.pkn("publish", str(alone))["id"]
     wait_for("all to be at Ben's", lambda: len(here(ben)) == len(OF_ADA) + len(notes) + 1)
     before = at_bens()
@@ -164,10 +164,10 @@ def test_friends_give_back_a_lost_database_and_files_go_on_with_their_items(
     assert [one["petname"] for one in ada.pkn("people")["people"]] == [None, "Ben"]
 
     assert ada.pkn("publish", str(alone))["id"] == published
-    again = ada.pkn("import", str(folder), "--yes")
+    again = ada.pkn("import", str(folder), "--to", "trusted", "--yes")
     assert (again["imported"], again["unchanged"]) == (0, len(notes))
     (folder / "sloe.md").write_text("# Sloe\n\nAfter the second frost.\n")
-    assert ada.pkn("import", str(folder), "--yes")["imported"] == 1
+    assert ada.pkn("import", str(folder), "--to", "trusted", "--yes")["imported"] == 1
     sloe = dict(before)["Sloe"]
     wait_for("Ben to have what changed", lambda: "second" in ben.run("get", sloe).stdout)
     assert at_bens() == before

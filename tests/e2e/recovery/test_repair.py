@@ -26,7 +26,7 @@ def fill(node: Node, folder: Path) -> None:
     folder.mkdir()
     for number in range(TEXTS):
         (folder / f"{number}.md").write_text(f"Cloudberry {number}\n" + f"and more of {number} " * 300)
-    node.pkn("import", str(folder), "--yes")
+    node.pkn("import", str(folder), "--to", "trusted", "--yes")
 
 
 def advice(text: str) -> str:

@@ -12,7 +12,7 @@ from tests.support.harness import AnyNode, Node, running, wait_for
 from tests.support.inside_node import InsideNode
 from tests.support.released import ReleasedNode
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("release"), pytest.mark.usefixtures("imports_for_friends")]
 CODE = "```\nls\n```\n\n"
 PRIVATE = "---\naudience: private\n---\n"
 

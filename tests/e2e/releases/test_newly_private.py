@@ -13,7 +13,7 @@ from tests.support.inside_node import InsideNode
 from tests.support.named_readers import befriend
 from tests.support.released import ReleasedNode
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("release"), pytest.mark.usefixtures("imports_for_friends")]
 ADDRESS = "https://example.org/map?z=1&center=5"
 
 

@@ -47,7 +47,7 @@ def test_a_terminal_offers_the_team_and_enter_does_not_choose_it(ben, tmp_path):
     assert "--to works" in on_terminal(ben, "publish", "-m", "Diary", typed="\n")
     shown = on_terminal(ben, "publish", notes / "Oil.md", notes / "Gas.md", typed="Works\n")
     assert shown.count(QUESTION) == 1
-    assert QUESTION in on_terminal(ben, "import", notes / "Coal.md", typed="2\ny\n")
+    assert "4 The team works" in on_terminal(ben, "import", notes / "Coal.md", typed="4\ny\n")
     for command, title in (("import", "Kiln"), ("follow", "Lathe")):
         folder = write(tmp_path / command, {"note.md": f"# {title}\n"})
         assert "4 The team works" in on_terminal(ben, command, folder, typed="4\ny\n")
@@ -63,7 +63,7 @@ def test_nothing_is_asked_where_the_readers_are_settled(ben, tmp_path):
     shown = on_terminal(ben, "publish", notes / "oil.md", notes / "draft.md", typed="")
     shown += on_terminal(ben, "publish", "-m", "Named", "--to", "trusted", typed="")
     more = write(notes, {"new.md": "# New\n", "friends.md": "---\naudience: trusted\n---\n# Friends\n"})
-    shown += on_terminal(ben, "import", more / "new.md", notes / "oil.md", typed="y\n")
+    shown += on_terminal(ben, "import", notes / "oil.md", more / "new.md", "--to", "trusted", typed="y\n")
     shown += on_terminal(ben, "import", more / "friends.md", typed="y\n")
     stated = write(tmp_path / "stated", {"a.md": "---\naudience: trusted\n---\n# Stated\n"})
     shown += on_terminal(ben, "publish", stated / "a.md", typed="")
@@ -79,8 +79,8 @@ def test_a_script_keeps_its_audience_and_gets_one_warning(ben, tmp_path):
     for words in (
         ("ask", "Who has the key?"),
         ("publish", first / "a.md", first / "b.md"),
-        ("import", second),
-        ("follow", third),
+        ("import", second, "--to", "trusted"),
+        ("follow", third, "--to", "trusted"),
     ):
         assert ben.run(*map(str, words)).stderr.count("--to works") == 1
     done = ben.run("publish", "-m", "Diary", "--json")

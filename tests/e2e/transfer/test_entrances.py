@@ -165,7 +165,7 @@ class Office:
         try:
             await call(self.anna, entrance.route, *filter(None, [item]), **body)
         except pkn_client.Error as error:
-            assert error.code != "confidential" or re.search("--(allow-secrets|yes)", error.hint), entrance
+            assert error.code != "confidential" or "--allow-secrets" in error.hint, entrance
             assert TOKEN not in error.message
             return str(error.code)
         return ""

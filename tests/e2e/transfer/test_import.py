@@ -13,7 +13,7 @@ import pytest
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 @pytest.fixture
@@ -161,13 +161,14 @@ def test_secrets_and_clutter_stay_home_and_an_import_can_be_taken_back(ann: Insi
     assert _import(ann, notes, "--to", "public")["ignored"] == planned["ignored"]
     assert _titles(ann, "public") == ["Apple", "Pear"]
     refused = ann.run("publish", str(notes / "backup.txt"), "--to", "public")
-    assert refused.returncode == 1 and "--yes" in refused.stderr
-    ann.pkn("publish", str(notes / "backup.txt"), "--yes")
+    assert refused.returncode == 1 and "--allow-secrets" in refused.stderr
+    ann.pkn("publish", str(notes / "backup.txt"), "--allow-secrets")
     [left] = _import(ann, notes / "backup.txt")["left"]
     assert (left["audience"], left["now"]) == ("trusted", "nobody")
     ann.pkn("retract", left["id"], "--yes")
-    assert _import(ann, notes, "--all", "--again")["by_audience"] == {"trusted": 4}
-    assert {"Packages", "Quince"} < set(_titles(ann, "trusted"))
+    everything = _import(ann, notes, "--all", "--again", "--allow-secrets", "--to", "public")
+    assert everything["by_audience"] == {"public": 4}
+    assert {"Packages", "Quince"} < set(_titles(ann, "public"))
     assert len(ann.pkn("retract", "--import", "--yes")["items"]) == 4
     assert len(ann.pkn("retract", str(notes), "--yes")["items"]) == 2
     assert ann.pkn("list")["items"] == []

@@ -8,7 +8,7 @@ from tests.support.inside_node import InsideNode
 from tests.support.photos import photo
 from tests.support.released import NEWEST_RELEASE, ReleasedNode
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 FILES = {
     "kiln.md": b"---\ntags: [pottery]\n---\n# Kiln\n\nPress the red button.\n",
     "yard.md": b"# Yard\n\nSweep it.\n",

@@ -16,6 +16,8 @@ from tests.support.harness import Node, running
 from tests.support.homes import unpack
 from tests.support.inside_node import InsideNode
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 @pytest.fixture(scope="module")
 def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
@@ -45,7 +47,7 @@ def test_several_programs_at_once(ann: InsideNode, tmp_path: Path) -> None:
     files = sorted(tmp_path.iterdir())
 
     planned = _import(ann, *files, "--dry-run")
-    done = _import(ann, *files, "--to", "public")
+    done = _import(ann, *files, "--to", "public", "--allow-secrets")
     again = _import(ann, *files)
     for file in files:
         file.unlink()
@@ -154,7 +156,7 @@ def test_archives_and_exports_in_a_folder_stay_private(ann: InsideNode, tmp_path
     (tmp_path / "seven").write_bytes(b"7z\xbc\xaf\x27\x1c\0\4")
     (tmp_path / "pins.json").write_text(made.PINBOARD_JSON)
     (tmp_path / "blog.xml").write_text('<rss xmlns:wp="http://wordpress.org/export/1.2/"/>')
-    done = _import(ann, tmp_path, "--to", "public")
+    done = _import(ann, tmp_path, "--to", "public", "--allow-secrets")
     private = {"packed.zip", "old.tar.gz", "seven", "pins.json", "blog.xml"}
     assert {Path(one["path"]).name for one in done["notes"] if "stays private" in one["note"]} == private
     items = _items(ann)

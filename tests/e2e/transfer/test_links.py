@@ -28,7 +28,7 @@ from tests.support.machines import another_machine, befriend, join, meet, readab
 from tests.support.settling import settle
 from tests.support.sizes import sizes
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 MANY = 70
 SVG = '<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script><circle r="{}"/></svg>'

@@ -13,6 +13,8 @@ from tests.support import foreign_exports as others
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 Team = tuple[InsideNode, InsideNode]
 
 
@@ -153,7 +155,7 @@ def test_exports_within_a_folder_stay_private(team: Team, circle: str, tmp_path:
         "renamed/dump": made.WORKSHOP["entities.xml"],
         "renamed/attachments/5/31/1": "Bands",
     }
-    done = _bring(ann, made.write_folder(tmp_path, files), circle)
+    done = _bring(ann, made.write_folder(tmp_path, files), circle, "--allow-secrets")
     assert set(_items(ben, circle)) == {"Plan", "prices.json", "users.json", "2026-05-04.json"}
     assert set(_omitted(done)) == {f"files of an export of {name}" for name in ("Slack", "Confluence")}
     assert _bring(ann, tmp_path / "chat" / "board", circle)["imported"] == 0

@@ -83,8 +83,11 @@ async def test_no_title_tag_or_document_lets_a_token_through(tmp_path: Path) -> 
             try:
                 misses.append((name, body, await call(anna, name, *refs, **body)))
             except pkn_client.Error as error:
-                option = "--yes" if name in ("items.PUBLISH", "shelf.FROM_TEMPLATE") else "--allow-secrets"
-                if error.code != "confidential" or option not in error.hint or TOKEN in error.message:
+                if (
+                    error.code != "confidential"
+                    or "--allow-secrets" not in error.hint
+                    or TOKEN in error.message
+                ):
                     misses.append((name, body, vars(error)))
         assert not misses, "\n".join(map(str, misses))
         assert count_records(anna) == record_count
@@ -109,7 +112,7 @@ async def test_a_yes_covers_what_was_named_also_for_colleagues(tmp_path: Path) -
         assert erased["items"]
 
 
-async def test_a_person_is_asked_about_less_certain_findings_and_a_script_is_warned_once(
+async def test_less_certain_findings_are_refused_also_to_a_script(
     tmp_path: Path,
 ) -> None:
     anna = Inside("Anna", tmp_path)
@@ -122,10 +125,10 @@ async def test_a_person_is_asked_about_less_certain_findings_and_a_script_is_war
             ("items.EDIT", [note], {"append": WIFI}, "a password"),
         ]
         for name, refs, body, words in requests:
-            with pytest.raises(pkn_client.Error, match=words):
-                await call(anna, name, *refs, consent="ask", **body)
-            reply = await call(anna, name, *refs, **body)
-            assert sum(words in warning for warning in reply["warnings"]) == 1
+            for consent in ("ask", ""):
+                with pytest.raises(pkn_client.Error, match=words):
+                    await call(anna, name, *refs, consent=consent, **body)
+            await call(anna, name, *refs, consent="all", **body)
 
 
 async def test_a_refused_form_keeps_its_text_and_needs_a_tick(tmp_path: Path) -> None:

@@ -31,7 +31,7 @@ from tests.support.settling import run, settle
 from tests.support.site import serving, told
 from tests.support.sizes import examples
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 PICTURE = b"\x89PNG\r\n\x1a\n"
 NAMES = [

@@ -135,7 +135,7 @@ async def test_a_folder_comes_back_without_what_was_narrowed_by_hand(tmp_path: P
 
 
 async def test_later_files_of_a_followed_folder_get_the_new_readers(tmp_path: Path) -> None:
-    async with following(tmp_path, {"leek.md": "# Leek\n", "finance/pay.md": "# Pay\n"}) as garden:
+    async with following(tmp_path, {"leek.md": "# Leek\n", "finance/pay.md": "# Pay\n"}, "trusted") as garden:
         await move(garden.one, "private", "finance/")
         write(
             garden.folder,
@@ -183,7 +183,7 @@ async def test_a_renamed_folder_keeps_its_choice(tmp_path: Path, is_copied: bool
 
 
 async def test_a_renamed_part_of_a_followed_folder_keeps_its_choice(tmp_path: Path) -> None:
-    async with following(tmp_path, {"leek.md": "# Leek\n", "finance/pay.md": "# Pay\n"}) as garden:
+    async with following(tmp_path, {"leek.md": "# Leek\n", "finance/pay.md": "# Pay\n"}, "trusted") as garden:
         await move(garden.one, "private", "finance/")
         (garden.folder / "finance").rename(garden.folder / "money")
         write(garden.folder, {"money/tax.md": "# Tax\n", "kale.md": "# Kale\n"})

@@ -24,6 +24,8 @@ from tests.support.following import REST, Garden, following
 from tests.support.inside import until_so
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 SECRET = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3Blbg==\n-----END OPENSSH PRIVATE KEY-----\n"
 DIARY = "---\naudience: private\n---\n# Diary\n\n![](scan.png)\n"

@@ -18,6 +18,8 @@ from tests.support.following import following
 from tests.support.inside import Inside, until_so
 from tests.support.page import KEY
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 BREAD = "# Bread\n\nBake it for forty minutes in a hot oven, and let it cool on a rack.\n"
 SOUP = "# Soup\n\nSweat two leeks in butter, add stock, and simmer for half an hour.\n"
 MONDAY = "# Monday\n\nMy neighbour is insufferable, and so is his dog, which barks all night.\n"
@@ -207,7 +209,7 @@ async def test_items_follow_their_texts(tmp_path, is_followed):
 
 
 @pytest.mark.slow
-async def test_a_repeated_import_asks_and_a_script_shares_no_private_text(tmp_path):
+async def test_a_repeated_import_asks_and_a_script_shares_nothing(tmp_path):
     async with following(tmp_path, {"soup.md": SOUP}) as garden:
         notes = write(tmp_path / "imported", {**JOURNAL, "bank.md": "---\nprivate: true\n---\n" + BANK})
         await imported(garden.one, notes)
@@ -215,9 +217,9 @@ async def test_a_repeated_import_asks_and_a_script_shares_no_private_text(tmp_pa
         declined = await imported(garden.one, notes, share_kept=False)
         assert {Path(file["path"]).name for file in declined["kept_back"]} == {"monday.md", "copy.md"}
         script = await imported(garden.one, notes, widen=True)
-        assert [Path(file["path"]).name for file in script["kept_back"]] == ["copy.md"]
-        assert [Path(file["path"]).name for file in script["notes"]] == ["monday.md"]
-        assert (await imported(garden.one, notes, everything=True))["kept_back"] == script["kept_back"]
+        assert script["kept_back"] == declined["kept_back"]
+        with_all = await imported(garden.one, notes, everything=True)
+        assert [Path(file["path"]).name for file in with_all["kept_back"]] == ["copy.md"]
         assert await garden.shared() == {"Soup", "Bread", "Monday"}
         assert (await imported(garden.one, notes, share_kept=True))["by_audience"] == {"trusted": 1}
 

@@ -13,7 +13,7 @@ from tests.support.folders import imported, write
 from tests.support.following import Garden, following
 from tests.support.inside import Inside
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 BREAD = "# Bread\n\nBake it for forty minutes in a hot oven, and let it cool on a rack.\n"
 SOUP = "# Soup\n\nSweat two leeks in butter, add stock, and simmer for half an hour.\n"

@@ -30,6 +30,8 @@ from tests.support.inside import Inside
 from tests.support.machines import befriend, meet
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 RULES = ("journal/", "*.own.md", "attic/")
 MARK = "---\nprivate: true\n---\n"
 WORD = re.compile(r"(?:kept|open)\d+")

@@ -27,7 +27,7 @@ ITEMS = [
 ]
 
 # These tests look for the children of a process.
-pytestmark = pytest.mark.usefixtures("no_forks")
+pytestmark = [pytest.mark.usefixtures("no_forks"), pytest.mark.usefixtures("imports_for_friends")]
 
 
 def processes(parent: int | None = None) -> list[psutil.Process]:

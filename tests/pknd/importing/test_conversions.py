@@ -21,6 +21,8 @@ from tests.support.photos import photo
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, wiki
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 PNG = photo("PNG")
 DOKUWIKI: dict[str, str | bytes] = {
     "conf/acl.auth.php": "* @ALL 0\n* @user 8\nboard:* @user 0\nboard:* @board 8\nboard:open @user 1\n",
@@ -52,8 +54,9 @@ async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Pa
     }
     folder = write(tmp_path / "in", files)
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
-        assert "hidden text" in str((await imported(ann, folder / "rules.docx", audience=CIRCLE))["notes"])
-        summary = await imported(ann, folder, audience=CIRCLE, pages=True)
+        first = await imported(ann, folder / "rules.docx", audience=CIRCLE, allows_secrets=True)
+        assert "hidden text" in str(first["notes"])
+        summary = await imported(ann, folder, audience=CIRCLE, pages=True, allows_secrets=True)
         await settle()
         [warning] = [one for one in summary["notes"] if "hidden text" in str(one)]
         assert warning["path"] == str(folder / "a.html") and not summary["failed"]
@@ -91,7 +94,9 @@ async def test_a_colleague_reads_documents_and_makes_a_page_of_one(tmp_path: Pat
     )
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
         rules, table = [
-            await ann.daemon.items.service.publish(PublishRequest(path=str(folder / name), audience=CIRCLE))
+            await ann.daemon.items.service.publish(
+                PublishRequest(path=str(folder / name), audience=CIRCLE, secret=True)
+            )
             for name in ("rules.docx", "prices.csv")
         ]
         await settle()
@@ -124,9 +129,7 @@ async def test_a_covered_picture_is_not_shared_without_a_warning(tmp_path: Path)
         await settle()
         assert "picture 1" in (await daemon.import_export.folders.list_folders()).folders[0].failed[0].error
         with pytest.raises(DomainError, match=r"guide\.docx: a shape"):
-            await daemon.items.service.publish(
-                PublishRequest(str(folder / "guide.docx"), kind=Kind.PAGE, can_ask=True)
-            )
+            await daemon.items.service.publish(PublishRequest(str(folder / "guide.docx"), kind=Kind.PAGE))
         assert set(await items(ann)) == {"A"}
         for dry_run in (True, False):
             summary = await imported(ann, folder, pages=True, dry_run=dry_run)
@@ -142,13 +145,13 @@ async def test_the_plan_tells_of_cropped_pictures_and_of_all_that_a_page_lacks(t
     guide = word_file(f"<w:p><w:r><w:pict>{shapes}</w:pict></w:r></w:p>", {"a.png": PNG, "b.emf": b"EMF"})
     folder = write(tmp_path / "in", {"guide.docx": guide, "form.html": '<p>Owner <input value="Ida">'})
     async with wiki(tmp_path, "Ann") as (ann,):
-        plan = await imported(ann, folder, audience=CIRCLE, pages=True, dry_run=True)
+        plan = await imported(ann, folder, audience=CIRCLE, pages=True, dry_run=True, allows_secrets=True)
         assert "cropped from pictures" in str(plan["notes"]) and '"Ida"' in str(plan["notes"])
         assert {Path(one["path"]).name for one in plan["notes"]} == {"form.html", "guide.docx"}
         account = plan["account"]
         assert (account["pictures"], account["dead_pictures"]) == (1, 1)
         assert sorted(one["names"][0] for one in account["omissions"]) == ['form.html ("Ida")', "guide.docx"]
-        wanted = PublishRequest(path=str(folder / "guide.docx"), audience=CIRCLE, kind=Kind.PAGE)
+        wanted = PublishRequest(path=str(folder / "guide.docx"), audience=CIRCLE, kind=Kind.PAGE, secret=True)
         assert "lacks 1 picture" in str((await ann.daemon.items.service.publish(wanted)).warnings)
 
 

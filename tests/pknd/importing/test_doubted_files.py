@@ -20,7 +20,7 @@ from tests.support.settling import settle
 from tests.support.sharing import type_words
 from tests.support.titles import titles
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 def note(folder, title, text="It grows."):
@@ -110,7 +110,7 @@ async def test_an_import_before_the_items_are_back_shares_and_doubles_nothing(an
     garden = copied(garden)
     assert (await imported(anna, garden, audience="public"))["imported"] == 0
     await come_back(anna, bruno)
-    summary = await imported(anna, garden)
+    summary = await imported(anna, garden, audience="public")
     assert (summary["imported"], summary["unchanged"], skipped(summary)) == (0, 1, ["Diary.md", "Salary.md"])
 
 

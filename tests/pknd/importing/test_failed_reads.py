@@ -27,6 +27,8 @@ from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sizes import sizes
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 def green_pixel() -> bytes:
     file = io.BytesIO()

@@ -14,7 +14,7 @@ from tests.support.office import open_office
 from tests.support.secrets import TOKEN
 from tests.support.settling import settle
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 CHOIR = {"Meetings/may.md": "# May\n", "Meetings/README.md": "We meet monthly.\n", "songs.md": "# Songs\n"}
 
@@ -89,7 +89,7 @@ async def test_a_colleagues_import_keeps_its_place(tmp_path: Path, own_place: bo
             audience="aero",
             pages=True,
             own_place=own_place,
-            everything=True,
+            allows_secrets=True,
         )
         await settle()
         before = await places(bruno)

@@ -20,6 +20,8 @@ from tests.support.machines import another_machine, befriend, join, meet, readab
 from tests.support.page import anna
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 __all__ = ["anna"]
 
 FILES = {

@@ -9,6 +9,8 @@ from pkn_protocol.control.collections import TreeRequest
 from tests.support.folders import imported, write
 from tests.support.page import anna
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 __all__ = ["anna"]
 
 

@@ -13,6 +13,8 @@ from tests.support.folders import KALE, imported, write
 from tests.support.inside import Inside
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 FINDERS = normalize("NFD", "Persönlich")
 
 

@@ -11,7 +11,7 @@ from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.steps import counted_work
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 def steps_in_home(folder, notes):

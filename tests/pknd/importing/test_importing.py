@@ -18,7 +18,7 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items
 from tests.support.inside import Inside
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 FILES = 2 * BATCH_FILES + 7
 

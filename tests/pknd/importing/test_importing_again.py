@@ -14,6 +14,8 @@ from tests.support.folders import imported, items, write
 from tests.support.homes import unpack
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 
 

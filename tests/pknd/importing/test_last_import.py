@@ -22,6 +22,8 @@ from pknd.storage.store.sources.imports import (
 from tests.support.disk import files_with
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 async def imported(one: Inside, *paths: Path) -> None:
     def run() -> None:

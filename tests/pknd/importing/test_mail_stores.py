@@ -10,7 +10,7 @@ from tests.support.folders import write
 from tests.support.following import following
 from tests.support.mails import ENVELOPE, emlx, mail
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 FIRST = bytes(mail("Doctor", "It is migraine.\n"))
 LATER = bytes(mail("Bank", "The loan is due.\n"))

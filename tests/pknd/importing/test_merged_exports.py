@@ -15,7 +15,7 @@ from tests.support.inside import Inside
 from tests.support.page import anna
 
 __all__ = ["anna"]
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 BREAD = "# Bread\n\nKnead it.\n\nLet it rise.\n\nBake it.\n\nLet it cool.\n"
 SALT = "Add salt.\n\n"

@@ -13,6 +13,8 @@ import pkn_client
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 
 async def run_import(home: Path, *paths: Path, dry_run: bool = False) -> dict[str, Any]:
     def run() -> dict[str, Any]:

@@ -13,6 +13,8 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from tests.support.folders import KALE, imported, items, write
 from tests.support.page import anna
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 __all__ = ["anna"]
 DRAWING = "---\nexcalidraw-plugin: parsed\n---\n## Text Elements\n"
 ADDRESS = "https://example.org/k"
@@ -67,7 +69,9 @@ async def test_what_only_private_notes_and_canvases_show_stays_back(anna, tmp_pa
         "Journal/a.canvas": canvas("knée.svg", "both.svg", "bread.md", text="![[card.svg]]"),
         "Journal/monday.md": "![[plan.excalidraw]] ![[bread]]",
     }
-    plan = await imported(anna, write(tmp_path / "vault", private | shared | ignored), dry_run=True)
+    plan = await imported(
+        anna, write(tmp_path / "vault", private | shared | ignored), dry_run=True, allows_secrets=True
+    )
     assert names(file for file in plan["files"] if file["audience"] == "private") == set(private)
     assert names(file for file in plan["files"] if file["audience"] == "trusted") == set(shared)
 
@@ -80,7 +84,7 @@ async def test_a_canvas_that_waits_or_was_imported_earlier_keeps_its_pictures(an
     write(vault, pictures("b.svg"))
     assert (await imported(anna, vault / "b.svg"))["by_audience"] == {"private": 1}
     write(vault, pictures("a.svg") | {".pknignore": ""})
-    summary = await imported(anna, vault, share_kept=False)
+    summary = await imported(anna, vault, share_kept=False, allows_secrets=True)
     assert names(summary["kept_back"]) == {"a.canvas"} and summary["by_audience"] == {"private": 1}
 
 

@@ -23,6 +23,8 @@ from tests.support.page import anna
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 __all__ = ["anna"]
 
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))

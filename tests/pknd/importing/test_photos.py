@@ -16,6 +16,8 @@ from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
 from tests.support.photos import MAKER, photo
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 SMALL, LARGE = photo("JPEG"), photo("JPEG", size=(2400, 1600))
 FILES = {"small.jpg": SMALL, "large.jpg": LARGE, "large.avif": photo("AVIF")}
 

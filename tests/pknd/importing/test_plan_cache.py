@@ -21,6 +21,8 @@ from tests.support.machines import write as write_note
 from tests.support.secrets import TOKEN
 from tests.support.settling import leap
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 NOTES = {
     "kale.md": "# Kale\n\nKale stands frost. %% Ask Ben. %%\n",
     "leek.txt": "Leek\n\nPlant it deep.\n",

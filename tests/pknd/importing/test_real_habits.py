@@ -10,7 +10,7 @@ from tests.support.folders import imported, items, write
 from tests.support.page import anna
 
 __all__ = ["anna"]
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,8 @@ from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import SourceFile
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 MB = 1024 * 1024
 
 

@@ -15,6 +15,8 @@ from tests.support.folders import imported, items, write
 from tests.support.inside import until_so
 from tests.support.page import anna
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 __all__ = ["anna"]
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(40)
 

@@ -18,6 +18,8 @@ from tests.support.folders import KALE, imported, items, write
 from tests.support.following import following
 from tests.support.page import anna
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 __all__ = ["anna"]
 
 STAFF, REVIEWS, KIM, TASKS, SWEEP, FIRE, NEWS = (sign * 32 for sign in "abcdef1")

@@ -27,7 +27,7 @@ from tests.support.following import REST, Garden, following
 from tests.support.inside import Inside, until_so
 from tests.support.secrets import OTHER_TOKEN, WIFI, workbook
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 CARDS = json.dumps([{"text": f"Ask for a higher salary before merger {number}."} for number in range(20)])
@@ -68,18 +68,18 @@ async def test_unshown_data_needs_its_own_yes_which_covers_later_versions(tmp_pa
         assert (summary["by_audience"], summary["unshown"], summary["notes"]) == ({"trusted": 1}, [], [])
 
 
-async def test_a_script_shares_unshown_data_with_one_warning(tmp_path: Path) -> None:
+async def test_allowed_unshown_data_is_named_in_one_warning(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     notes = write(tmp_path / "notes", FOLDER)
     async with ann.running():
-        summary = await imported(ann, notes)
+        summary = await imported(ann, notes, allows_secrets=True)
         assert summary["by_audience"] == {"trusted": 6}
         [warning] = summary["notes"]
         assert "board.html" in str(warning) and "cards.json" in str(warning)
         assert (await imported(ann, notes))["notes"] == []
 
 
-async def test_new_unshown_files_wait_in_a_folder_that_was_followed_with_the_question(tmp_path: Path) -> None:
+async def test_new_unshown_files_wait_in_a_followed_folder(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     garden = Garden(ann, write(tmp_path / "notes", {"leek.md": "# Leek\n"}))
     async with ann.running():
@@ -113,7 +113,7 @@ async def test_a_note_with_a_token_stays_private_and_a_shared_one_keeps_its_vers
         assert (summary["imported"], names(summary["credentials"])) == (0, {"kiln.md"})
         assert [item.id for item in (await items(ann))["Kiln"]] == [item.id for item in before]
 
-        summary = await imported(ann, notes, audience="trusted", everything=True, widen=True)
+        summary = await imported(ann, notes, audience="trusted", allows_secrets=True, widen=True)
         assert summary["by_audience"] == {"trusted": 3}
 
 
@@ -146,7 +146,7 @@ async def test_a_token_that_an_earlier_release_shared_is_named_once(tmp_path: Pa
     ann = Inside("Ann", tmp_path)
     notes = write(tmp_path / "notes", {"deploy.md": f"# Deploy\n{TOKEN}\n"})
     async with ann.running():
-        await imported(ann, notes, everything=True)
+        await imported(ann, notes, allows_secrets=True)
         assert (await imported(ann, notes))["notes"] == []
         await ann.env.store.write(lambda db: OLD_RULES_UNTIL.put(db, ann.env.now()))
         [note] = (await imported(ann, notes))["notes"]
@@ -166,7 +166,7 @@ async def test_publishing_one_file_warns_of_its_unshown_data(tmp_path: Path) -> 
             ("clay.csv", "trusted", 0),
         ):
             reply = await daemon.items.service.publish(
-                PublishRequest(path=str(notes / name), audience=audience)
+                PublishRequest(path=str(notes / name), audience=audience, secret=True)
             )
             assert sum("cannot show" in warning for warning in reply.warnings) == count
 
@@ -207,7 +207,7 @@ async def test_a_shared_token_holds_up_no_later_version(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     notes = write(tmp_path / "notes", {"deploy.md": f"# Deploy\n{TOKEN}\n"})
     async with ann.running():
-        await imported(ann, notes, everything=True)
+        await imported(ann, notes, allows_secrets=True)
         write(notes, {"deploy.md": f"# Deploy\nUse this:\n{TOKEN}\n"})
         assert (await imported(ann, notes, audience="public", widen=True))["imported"] == 0
         assert (await imported(ann, notes))["by_audience"] == {"trusted": 1}
@@ -226,7 +226,7 @@ async def test_each_unchecked_version_needs_a_yes(tmp_path: Path, monkeypatch: p
             write(notes, {"rent.xlsx": workbook(month)})
             [held] = (await imported(ann, notes, unshown=(), dry_run=True))["unshown"]
             assert not held["shared"]
-            assert "could not read" in str((await imported(ann, notes))["notes"])
+            assert "could not read" in str((await imported(ann, notes, allows_secrets=True))["notes"])
 
 
 @pytest.mark.parametrize("is_script", [False, True])
@@ -248,10 +248,9 @@ async def test_new_hidden_content_in_a_followed_folder_raises_an_alert(
         async for _ in daemon.import_export.folders.follow(request):
             pass
         write(garden.folder, {"rent.xlsx": workbook("May", hidden_row=True)})
-        await until_so("the alert", alerts, ["folder-unasked" if is_script else "folder-kept-back"])
-        if not is_script:
-            assert await garden.versions("rent.xlsx") == 1
-            await garden.share("rent.xlsx")
+        await until_so("the alert", alerts, ["folder-kept-back"])
+        assert await garden.versions("rent.xlsx") == 1
+        await garden.share("rent.xlsx")
         assert await garden.versions("rent.xlsx") == 2
 
 
@@ -270,9 +269,9 @@ async def test_a_moved_folder_names_its_passwords_and_attachments(tmp_path: Path
         request = FolderReadersRequest("trusted", path=str(notes), confirmed=True)
         with client.consenting(*([] if is_script else ["ask"])):
             result = await asyncio.to_thread(client.call, FOLDER_READERS, request)
-        report = str(result.warnings if is_script else result.staying)
+        report = str(result.staying)
         assert "hidden rows" in report and "a password" in report
-        assert await shared(ann) == ({"Minutes", "rent.xlsx", "Guests"} if is_script else {"Minutes"})
+        assert await shared(ann) == {"Minutes"}
 
 
 @pytest.mark.parametrize("is_there_at_first", [False, True])

@@ -39,7 +39,7 @@ from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 from tests.support.recount import wrong_totals
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 PAGE = 4096
 NOTES = 400

@@ -53,7 +53,7 @@ def publish_table(node, folder, name, rows, **options):
         )
     else:
         data = workbook(rows, **options)
-    node.pkn("publish", str(write(folder, {name: data}) / name))
+    node.pkn("publish", str(write(folder, {name: data}) / name), "--allow-secrets")
     settle()
 
 

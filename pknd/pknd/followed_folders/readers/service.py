@@ -120,7 +120,7 @@ class FolderReaders:
             async with aclosing(self._check_files(contents, audience, files, staying)) as steps:
                 async for progress in steps:
                     yield progress
-        if current_consent().can_ask and not current_consent().covers_all:
+        if not current_consent().covers_all:
             unread = [item for item in widened if item.id not in staying and item.source not in files]
             staying |= await asyncio.to_thread(self._check_stored_contents, unread)
         to_change = await self._read(lambda db: _separate_attachments(db, items, widened, staying))

@@ -11,10 +11,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import field
 from pathlib import Path
 
-from pkn_protocol.control.work import FileNote, ImportRequest
+from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.folder import FoundFile
-from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_hashes import FileHashes, hash_file
 from pknd.importing.file_selection import SelectedFiles
 from pknd.importing.kept_back.kept_back_matches import (
@@ -33,7 +32,6 @@ from pknd.importing.limits import Cause, Wait
 from pknd.importing.scan import ImportScan, ScannedFile
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.kept_back import (
     Extent,
     KeptBackFile,
@@ -91,9 +89,15 @@ class KeptBackCheck:
     The public methods block, and must be called in the order in which they are defined.
     """
 
-    def __init__(self, scan: ImportScan, request: ImportRequest, selection: SelectedFiles | None) -> None:
-        self.shared_by_script: list[FileNote] = []
-        """Warnings about the files that need consent, but are shared because a script started the import."""
+    def __init__(
+        self,
+        scan: ImportScan,
+        request: ImportRequest,
+        selection: SelectedFiles | None,
+        *,
+        allows_secrets: bool,
+    ) -> None:
+        self._allows_secrets = allows_secrets
         self._scan = scan
         self._request = request
         self._selection = selection
@@ -103,7 +107,6 @@ class KeptBackCheck:
         self._matching_rows_by_file: dict[int, _MatchingRows] = {}
         self._folder_rows: dict[Path, list[tuple[Path, KeptBackFile]]] = {}
         self._former_paths: Mapping[Path, Path] = {}
-        self._followed_paths: set[Path] = set()
         self._renamed = RenamedFolders()
         self._templates = TemplateFinder()
         self._waiting_files_by_folder: dict[Path, list[Path]] = {}
@@ -131,7 +134,6 @@ class KeptBackCheck:
         where the new files of a moved folder lay, and the folders above them.
         """
         self._former_paths = former_paths
-        self._followed_paths = {folder.path for folder in followed_folders(db)}
         self._renamed = self._find_renamed_folders(db, left_out)
         has_rows = has_kept_back_files(db) or bool(self._renamed)
         has_items = has_sources(db)
@@ -305,7 +307,7 @@ class KeptBackCheck:
             causes = [row for row in rows if self._is_restricted_by(row, scanned, audience)]
             if not causes or self._is_already_shared(db, scanned, audience):
                 self._released_files.append((hashes, audience, ()))
-            elif self._has_consent(scanned, match, causes) or self._allow_if_run_by_script(scanned, causes):
+            elif self._has_consent(scanned, match, causes):
                 self._released_files.append((hashes, audience, (hashes.content, scanned.file.content or b"")))
                 self._released_folders.update((folder, row.place) for folder, row in match.folders)
                 self._released_texts.update(text.place for text in match.vanished_notes)
@@ -339,29 +341,13 @@ class KeptBackCheck:
         path = scanned.file.path
         if self._request.share_kept or path in self._scan.named_paths:
             return True
-        if self._request.everything and not _has_private_item(causes):
+        is_secret = not self._allows_secrets and any(row.reason == Reason.SECRET for row in causes)
+        if self._request.everything and not (is_secret or _has_private_item(causes)):
             return True
         if self._allowed and not self._allowed.isdisjoint((path, *path.parents)):
             return True
         file_states_audience = self._scan.verdict(scanned.number).rules.stated_in_file not in (None, PRIVATE)
         return file_states_audience and bool(match.rows) and not any(row.names_readers for row in match.rows)
-
-    def _allow_if_run_by_script(self, scanned: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
-        """Allow a file without consent if a script started the import. Return whether it is allowed.
-
-        Scripts may still share all files that they could in earlier releases, except for the text of a
-        private item, and the files of a followed folder, which promises to wait for the user's yes. Each file
-        that is allowed this way gets a warning.
-        """
-        is_script = (
-            self._selection is None and self._request.share_kept is None and not self._request.as_followed
-        )
-        is_followed = not self._followed_paths.isdisjoint(scanned.file.path.parents)
-        if not is_script or is_followed or _has_private_item(causes):
-            return False
-        note = f"{REASON_MESSAGES[causes[0].reason]}, and other people get it now"
-        self.shared_by_script.append(FileNote(format_path(scanned.file.path), note))
-        return True
 
     def _keep_back(
         self, scanned: ScannedFile, hashes: FileHashes, match: _MatchingRows, causes: Sequence[KeptBackFile]

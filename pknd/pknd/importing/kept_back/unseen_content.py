@@ -44,7 +44,7 @@ class ContentCheck:
         self._agreed = frozenset(job.request.unshown or ())
         self._forced = frozenset(map(Path, job.request.also))
         self._allowed = frozenset(job.selection.allowed if job.selection else ())
-        self._asking_folders = {folder.path for folder in followed_folders(db) if folder.asks_about_unshown}
+        self._followed_folders = {folder.path for folder in followed_folders(db)}
         self._new_findings: dict[int, list[Finding]] = {}
         self._pass_findings_to_mails()
 
@@ -52,7 +52,7 @@ class ContentCheck:
         """Let a followed folder's mail wait for its attachments, since they are no files of the folder."""
         scan = self._scan
         files_by_mail = scan.converted.conversions.files_by_mail
-        if not files_by_mail or not self._asking_folders:
+        if not files_by_mail or not self._followed_folders:
             return
         by_path = {scan.path(number): scanned for number, scanned in scan.files.items()}
         passed = []
@@ -76,13 +76,14 @@ class ContentCheck:
 
     def list_allowed_credentials(self) -> list[int]:
         """List the files that the user wants to share with their keys and tokens."""
-        allows_all = self._job.request.everything or self._job.allows_secrets
+        allows_all = self._job.allows_secrets
         numbers = (scanned.number for scanned in self._files)
         return [number for number in numbers if allows_all or self._scan.path(number) in self._forced]
 
     def list_consents(self) -> list[int]:
-        """List the files whose other findings the user has agreed to, or that a script shares unasked."""
-        return [scanned.number for scanned in self._files if not self._lacks_consent(scanned)]
+        """List the files whose other findings the user has agreed to."""
+        allows_all = self._job.allows_secrets
+        return [scanned.number for scanned in self._files if allows_all or self._is_agreed(scanned)]
 
     def limit_readers(self, db: sqlite3.Connection) -> Iterator[tuple[int, Limit]]:
         """Give a file with findings no new readers, and its readers no version with new findings."""
@@ -199,8 +200,6 @@ class ContentCheck:
 
     def _select_unshown(self, findings: Sequence[Finding], *, is_attachment: bool = False) -> list[Finding]:
         """Select the findings that need the extra yes. Known forms of credentials have their own rule."""
-        if self._job.is_script_move:
-            return [] if is_attachment else list(filter(is_unextracted, findings))
         spared = (Concern.CREDENTIAL, Concern.OPAQUE) if is_attachment else (Concern.CREDENTIAL,)
         return [finding for finding in findings if finding.concern not in spared]
 
@@ -225,14 +224,6 @@ class ContentCheck:
         audience = self._scan.verdict(scanned.number).audience
         return widens_audience(scanned.old_audience or PRIVATE, audience, self._job.people)
 
-    def _lacks_consent(self, scanned: ScannedFile) -> bool:
-        request = self._job.request
-        if self._scan.converted.conversions.is_unreadable_mail(self._scan.path(scanned.number)):
-            return not self._is_agreed(scanned)
-        if self._job.allows_secrets or self._is_agreed(scanned):
-            return False
-        return request.unshown is not None or (self._may_wait(scanned) and not request.everything)
-
     def _is_agreed(self, scanned: ScannedFile) -> bool:
         path = scanned.file.path
         if not self._agreed.isdisjoint(
@@ -253,7 +244,7 @@ class ContentCheck:
         return (
             is_due
             and path not in self._scan.named_paths
-            and not self._asking_folders.isdisjoint(path.parents)
+            and not self._followed_folders.isdisjoint(path.parents)
         )
 
 

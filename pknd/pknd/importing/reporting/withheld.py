@@ -45,10 +45,10 @@ def withheld_file_notes(
         actual_readers = describe_audience(people, actual)
         desired_readers = describe_audience(people, desired)
         text = f"it is for {actual_readers}, and has not gone to {desired_readers}"
-        # Neither a followed folder nor an earlier client can repeat its request with a yes.
+        # A followed folder cannot repeat its request with a yes.
         step = (
             _suggest_sharing_action(scan, number, desired, people)
-            if scan.may_widen is None
+            if scan.keeps_audience
             else NextStep(Step.CONFIRM_READERS)
         )
         notes.append(FileNote(path, Notice(text, step)))

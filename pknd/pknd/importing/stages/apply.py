@@ -45,6 +45,7 @@ from pknd.importing.stages.read import ReadFiles
 from pknd.importing.structure.folder_planning import FolderPlan
 from pknd.importing.structure.ordering import apply_navigations
 from pknd.importing.structure.relinking import relink
+from pknd.importing.unchosen import list_choices_to_remember
 from pknd.items.editing.filing import move_to_folders
 from pknd.items.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.items.sources.planning import FilePlan
@@ -143,7 +144,7 @@ async def apply_plan(
 
 async def _store_findings(job: ImportJob, scan: ImportScan, matched: MatchedFiles, plan: ImportPlan) -> None:
     store = job.env.store
-    for choice in scan.choices.new if scan.choices else ():
+    for choice in await asyncio.to_thread(list_choices_to_remember, job, scan):
         await store.write(partial(remember_choice, choice=choice))
     if matched.kept_back_check.has_changes:
         await store.write(partial(matched.kept_back_check.save, now=job.env.now()))

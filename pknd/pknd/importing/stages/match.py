@@ -56,7 +56,7 @@ async def match_files(job: ImportJob, read: ReadFiles) -> MatchedFiles:
     former_paths = await job.read_store(lambda db: match_moved_folders(db, block_files, scan, read.scanner))
     if await job.read_store(lambda db: carry_over_choices(db, scan, selection.renamed if selection else {})):
         await job.read_store(read.scanner.apply_new_choices)
-    kept_back_check = KeptBackCheck(scan, job.request, selection)
+    kept_back_check = KeptBackCheck(scan, job.request, selection, allows_secrets=job.allows_secrets)
     await job.read_store(lambda db: kept_back_check.look_up_files(db, read.left_out, former_paths))
     if selection is not None:
         await asyncio.to_thread(_skip_postponed, scan, selection)

@@ -53,7 +53,11 @@ class ReadFiles:
 
 def find_files(job: ImportJob) -> FoundFiles:
     """Walk the folders of an import. Blocking."""
-    found_files = list(walk_request(job.request) if job.selection is None else job.selection.files)
+    found_files = list(
+        walk_request(job.request, allows_secrets=job.allows_secrets)
+        if job.selection is None
+        else job.selection.files
+    )
     if len(found_files) > MAX_FILES:
         raise DomainError(ErrorCode.TOO_LARGE, f"{len(found_files)} files; at most {MAX_FILES} at once")
     paths = [file.path for file in found_files if file.problem is None and file.skip_reason is None]
@@ -150,5 +154,6 @@ def _begin(db: sqlite3.Connection, job: ImportJob) -> tuple[ImportScan, FileScan
         now=job.env.now(),
         keeps_audience=job.selection is not None and job.selection.keeps_audience,
         is_followed=job.is_followed,
+        has_own_default=job.has_own_default,
     )
     return scan, FileScanner(db, job, scan)

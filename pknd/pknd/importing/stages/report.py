@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from functools import partial
 from pathlib import Path
 
 from pkn_protocol.amounts import summarise_names
@@ -37,10 +35,9 @@ from pknd.importing.reporting.withheld import (
 from pknd.importing.scan import ImportScan, describe_failure
 from pknd.importing.stages.apply import AppliedImport
 from pknd.importing.stages.decide import Action, ImportPlan
-from pknd.importing.stages.match import MatchedFiles
 from pknd.importing.stages.read import ReadFiles
-from pknd.importing.structure.folder_planning import is_in_imported_folder
 from pknd.importing.structure.relinking import dead_link_notes
+from pknd.importing.unchosen import explain_private_files, find_unchosen_paths
 from pknd.items.sources.erased_words import ERASED_NOTICE
 from pknd.items.sources.planning import FilePlan
 from pknd.items.versions.editors import lets_readers_edit
@@ -66,9 +63,7 @@ def preview(read: ReadFiles, plan: ImportPlan) -> AppliedImport:
     return AppliedImport(to_write, plan.replaced, notes)
 
 
-def report(
-    job: ImportJob, read: ReadFiles, matched: MatchedFiles, plan: ImportPlan, applied: AppliedImport
-) -> ImportSummary:
+def report(job: ImportJob, read: ReadFiles, plan: ImportPlan, applied: AppliedImport) -> ImportSummary:
     """Build the summary of an import. Blocking."""
     people = job.people
     scan = read.scan
@@ -86,7 +81,9 @@ def report(
     gone_items = {file.path: parse_cid(file.id) for file in missing_files}
     waiting = plan.list_notes(Action.WAIT)
     credentials = _list_credentials(imported, waiting)
+    unchosen = find_unchosen_paths(job, scan)
     notes = (
+        *explain_private_files(job, scan, unchosen),
         *credentials,
         *narrowing_notes(job, scan, imported if scan.keeps_audience else {**unchanged, **imported}),
         *_describe_asides(scan, imported),
@@ -94,7 +91,6 @@ def report(
         *_scan_notices(scan, imported),
         *plan.withheld,
         *scan.notes,
-        *matched.kept_back_check.shared_by_script,
         *narrow_audience_notes(scan, {**unchanged, **imported}, people),
         *(note for note in applied.notes if not _repeats_page_warning(note, plan.picture_warnings)),
         *empty_folder_notes,
@@ -138,8 +134,8 @@ def report(
         editing_audiences=tuple(
             audience_label(people, name) for name in sorted(audiences) if lets_readers_edit(name, people)
         ),
-        unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
-        has_unchosen_files=job.request.dry_run and _are_all_files_unchosen(job, scan, plan),
+        unchosen=tuple(map(format_path, unchosen)) if job.request.dry_run else (),
+        has_unchosen_files=job.request.dry_run and bool(unchosen) and not any(map(Path.is_dir, job.roots)),
         offered_teams=list_offered_teams(people),
         blocked_readers=tuple(
             clause
@@ -217,7 +213,7 @@ def _describe_asides(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[Fi
 def _with_one_unshown_warning(
     job: ImportJob, scan: ImportScan, plan: ImportPlan, notes: Sequence[FileNote]
 ) -> tuple[FileNote, ...]:
-    """Replace the warnings about single files' unshown data by one about all that go out without a yes."""
+    """Replace the warnings about single files' unshown data by one about all that lack a yes of their own."""
     # By name, since the original of a converted page has another path.
     single_warnings = {
         (
@@ -240,45 +236,9 @@ def _with_one_unshown_warning(
     if others:
         names = [f"{Path(job.converted.display_path(file.path)).name} ({file.holds})" for file in others]
         warning += f"; the same goes for {summarise_names(names, _MAX_NAMED_UNSHOWN)}"
-    note = FileNote(first.path, Notice(warning, code=NoticeCode.SHARED_UNASKED))
+    note = FileNote(first.path, warning)
     # A followed folder keeps the last note on each file, and a terminal shows the first few.
     return (*notes, note) if scan.keeps_audience else (note, *notes)
-
-
-def _find_unchosen_folders(job: ImportJob, scan: ImportScan, plan: ImportPlan) -> tuple[str, ...]:
-    """List the folders that are imported for the first time, while nothing says who may read them."""
-    if job.request.audience or job.has_own_default or job.selection or scan.choices is None:
-        return ()
-    files = [scan.files[number] for number in plan.decisions]
-    folders = []
-    for folder in filter(Path.is_dir, job.converted.without_exports(job.roots)):
-        is_known = job.env.store.read_blocking(partial(is_in_imported_folder, folder=folder))
-        if is_known or scan.choices.find(folder) is not None:
-            continue
-        # A moved folder, or one from another computer, has its items already.
-        prefix = os.path.join(folder, "")  # noqa: PTH118
-        has_item = [file.source is not None for file in files if str(file.file.path).startswith(prefix)]
-        if 2 * sum(has_item) <= len(has_item):
-            folders.append(format_path(folder))
-    # No choice is stored for a zip, so it is asked about whenever it brings new files.
-    new_paths = [scan.path(file.number) for file in files if file.source is None and not file.export_match]
-    for export in job.converted.exports:
-        is_unchosen = export.format.is_zipped_folder and job.request.choice is None
-        if is_unchosen and any(path.is_relative_to(export.output.folder) for path in new_paths):
-            folders.append(format_path(export.file))
-    return tuple(folders)
-
-
-def _are_all_files_unchosen(job: ImportJob, scan: ImportScan, plan: ImportPlan) -> bool:
-    """Tell whether an import names only new files, and nothing says who may read them."""
-    if job.request.audience or job.has_own_default or job.selection or any(map(Path.is_dir, job.roots)):
-        return False
-    return not any(
-        scan.files[number].source
-        or scan.files[number].rules.stated_in_file
-        or scan.chosen_audience(scan.path(number))
-        for number in plan.decisions
-    )
 
 
 def _count_shared_geotagged_files(scan: ImportScan, plans: Mapping[int, FilePlan]) -> int:

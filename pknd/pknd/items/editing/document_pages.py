@@ -176,7 +176,7 @@ class DocumentConverter:
         if draft.item is None:
             check_team_offer(people, request, draft.audience, file_content.audience)
         warnings = covered_picture_warnings(page.losses.covered_pictures)
-        if warnings and request.can_ask and not request.secret and draft.audience != PRIVATE:
+        if warnings and not request.secret and draft.audience != PRIVATE:
             # The yes to this question covers everything, so the other findings are named first.
             await asyncio.to_thread(lambda: publisher.sharing.check_version(draft, draft.content))
             problem = f"{utf8_file_name(path)}: {warnings[0]}"

@@ -34,20 +34,21 @@ class Consent:
     """What the user of one request has sent and agreed to, and what the check has to tell them."""
 
     can_ask: bool = False
+    """Whether a refusal reaches a person as a question. It never lets more go out than a no would."""
     tokens: frozenset[str] = frozenset()
     covers_all: bool = False
     reads_as_prose: bool = False
     """Whether the user overrules the lines of prose that look like a mark for private notes."""
     inputs: list[Input] = field(default_factory=list)
     refusal: ConsentMissing | None = None
-    warnings: dict[str, str] = field(default_factory=dict)
-    """Warnings about what was shared without a yes, each with the words that name it."""
+    warnings: list[str] = field(default_factory=list)
+    """Remarks on what readers get, such as a document's comments."""
 
     def take_warnings(self, known: Sequence[str] = ()) -> tuple[str, ...]:
-        """Hand out the warnings once. Leave out those whose findings a `known` warning names."""
-        warnings = self.warnings.copy()
+        """Hand out the warnings once. Leave out those that a `known` warning includes."""
+        warnings = dict.fromkeys(self.warnings)
         self.warnings.clear()
-        return tuple(text for text, words in warnings.items() if not any(words in other for other in known))
+        return tuple(text for text in warnings if not any(text in other for other in known))
 
 
 _CONSENT = ContextVar[Consent]("CONSENT")

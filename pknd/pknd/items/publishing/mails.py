@@ -38,7 +38,7 @@ from pknd.storage.store.store import Store
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
-WHOLE_MAIL_ADVICE = "to share it with all its headers, publish or move it by itself with --kind file"
+WHOLE_MAIL_ADVICE = "to share it with all its headers, publish or move it with --kind file --allow-secrets"
 _Request = TypeVar("_Request", bound="DataclassInstance")
 
 
@@ -64,7 +64,7 @@ def _quote_mail(media: MediaReader, source: str) -> str:
     """Return the text of a mail's page, and note that for the request's rules. Blocking."""
     section = mail_as_section(media, capture_stored("", "", source.encode(errors="replace")), level=2)
     consent = current_consent()
-    consent.warnings |= {warning: warning for warning in section.warnings}
+    consent.warnings += section.warnings
     for given in consent.inputs:
         # An editor may have changed the line ends.
         given.is_quoted = given.is_quoted or (given.text or "").split() == source.split()

@@ -102,7 +102,7 @@ class SharingCheck:
             findings += self._find_new_in_draft(draft, content)
         self.require_consent(subject, findings, draft.audience)
         for line in describe_asides([(subject, content.asides)]):
-            current_consent().warnings[line] = line
+            current_consent().warnings.append(line)
 
     def _apply_rules(self, outgoing: Outgoing, own_file: Path | None = None) -> None:
         """Hold each input of the request, and the record's own file, against each rule."""
@@ -192,7 +192,7 @@ class SharingCheck:
         return [finding for finding in findings if finding.key not in agreed]
 
     def require_consent(self, subject: str, findings: Sequence[Finding], audience: str) -> None:
-        """Refuse findings that lack a yes. A script is refused only known forms, and warned of the rest."""
+        """Refuse findings that lack a yes."""
         consent = current_consent()
         findings = [finding for finding in findings if _needs_consent(finding)]
         token = consent_token(findings, f"{subject} {audience}")
@@ -204,11 +204,9 @@ class SharingCheck:
         if quotes:
             opening = f"{subject} holds {words}, and {readers} could read it;" if words else f"{subject}:"
             _refuse_guess(f"{opening} {describe_guess(quotes)}", token)
-        if consent.can_ask or any(finding.concern is Concern.CREDENTIAL for finding in findings):
-            message = f"{subject} holds {words}, and {readers} could read it"
-            consent.refusal = ConsentMissing(message, token, advice=_SECRET_ADVICE)
-            raise consent.refusal
-        consent.warnings[f"{subject} holds {words}, and {readers} can read it"] = words
+        message = f"{subject} holds {words}, and {readers} could read it"
+        consent.refusal = ConsentMissing(message, token, advice=_SECRET_ADVICE)
+        raise consent.refusal
 
 
 def _needs_consent(finding: Finding) -> bool:

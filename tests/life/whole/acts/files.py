@@ -8,7 +8,7 @@ from pathlib import Path
 from tests.life.whole.acts.act import act, need
 from tests.life.whole.acts.writing import note_moves, own_items
 from tests.life.whole.computer import Computer
-from tests.life.whole.ledger import Group, Role, friends_of
+from tests.life.whole.ledger import Group, Role
 from tests.life.whole.life import Life
 from tests.support.inside_node import settle
 from tests.support.page import KEY
@@ -73,8 +73,7 @@ def import_folder(life: Life, at: Computer) -> None:
     readers = {life.chance.choice(["audience", "choice"]): audience.name}
     life.send(at, "POST", "import", paths=[str(folder)], pages=life.maybe(), **readers)
     _note_files(life, at, audience.group)
-    # A script's `audience` counts for one import. A person's `choice` counts for later files too.
-    at.folders[folder] = {audience.group} if "choice" in readers else {audience.group, friends_of(at.person)}
+    at.folders[folder] = {audience.group}
 
 
 @act(1.5)
@@ -91,7 +90,7 @@ def publish_with_pictures(life: Life, at: Computer) -> None:
 
 @act(1.5)
 def import_later_file(life: Life, at: Computer) -> None:
-    """A later file gets the readers that were chosen for its folder, or else the default."""
+    """A later file gets the readers that were chosen for its folder, unless those are everybody."""
     folder = life.pick(folder for folder in at.folders if folder != at.followed)
     _save_note(life, at, folder)
     life.send(at, "POST", "import", paths=[str(folder)], widen=False, share_kept=False)

@@ -72,7 +72,7 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
 
 @pytest.mark.slow
 async def test_a_folder_is_followed_into_a_folder_of_the_tree(browser, tmp_path):
-    form = {"path": str(write(tmp_path / "book", FILES)), "into": "handbook"}
+    form = {"path": str(write(tmp_path / "book", FILES)), "into": "handbook", "to": "trusted"}
     assert "Readers will see the names" in (await browser.send("/folders", do="plan", **form))[1]
     await browser.send("/folders", do="follow", **form)
     assert "All about staff." in (await browser.get("/folder?path=/handbook/hr"))[1]
@@ -81,7 +81,9 @@ async def test_a_folder_is_followed_into_a_folder_of_the_tree(browser, tmp_path)
 async def test_the_import_and_the_home_count_alike(anna, browser, tmp_path):
     await browser.send("/circles/new", name="team")
     files = FILES | {"plan.bin": "\0\1", "notes.txt": "Plain words"}
-    done = await imported(anna, write(tmp_path / "book", files), audience="team", pages=True)
+    done = await imported(
+        anna, write(tmp_path / "book", files), audience="team", pages=True, allows_secrets=True
+    )
     assert (done["account"]["pages"], done["account"]["files"]) == (4, 2)
     assert (await browser.send("/folder/new?circle=team&path=/", name="Empty", title="Empty"))[0] == 200
     _, home = await browser.get("/")

@@ -29,7 +29,9 @@ async def titles(person: Inside) -> dict[str, str]:
 async def test_files_outlast_a_refusal_and_go_with_their_note(anna: Inside, browser: Browser) -> None:
     items, text = anna.daemon.items.service, '![](a%20b.png "One") ![[c.png|40]] %%![](mine.png)%%'
     files = [(name, photo("PNG")) for name in ("a b.png", "c.png", "mine.png")]
-    page = await submit(browser, (await browser.get("/write"))[1], *files, title="Pay", text=KEY)
+    page = await submit(
+        browser, (await browser.get("/write"))[1], *files, title="Pay", text=KEY, to="trusted"
+    )
     page = await submit(browser, page, ("c.png", photo("JPEG")), text=text, preview="1")
     async with browser.session.get(browser.address + html.fromstring(page).xpath("//img/@src")[0]) as answer:
         assert await answer.read() == files[0][1]

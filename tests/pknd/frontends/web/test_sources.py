@@ -83,9 +83,9 @@ async def test_a_kept_back_file_is_named_and_shared_in_one_step(
     notes = write(
         tmp_path / "notes", {"kale.md": KALE, ".gitignore": "d*.md", "day.md": "# Day", "due.md": "# Due"}
     )
-    await browser.send("/folders", do="follow", path=str(notes))
+    await browser.send("/folders", do="follow", path=str(notes), to="trusted")
     (notes / ".gitignore").unlink()
-    _, page = await browser.send("/folders", do="follow", path=str(notes))
+    _, page = await browser.send("/folders", do="follow", path=str(notes), to="trusted")
     boxes = dict(re.findall(r'name="(file-\d+)" value="(.*?)"', page))
     assert len(boxes) == 2
     _, page = await browser.send(
@@ -99,10 +99,10 @@ async def test_conflict_marks_go_out_only_if_they_are_ticked(
     anna: Inside, browser: Browser, tmp_path: Path
 ) -> None:
     notes = write(tmp_path / "notes", {"code.md": "# Code\n", "text.md": "# Text\n"})
-    await browser.send("/folders", do="follow", path=str(notes))
+    await browser.send("/folders", do="follow", path=str(notes), to="trusted")
     marks = "<<<<<<< HEAD\na\n=======\nb\n>>>>>>> phone\n"
     write(notes, {"code.md": f"# Code\n\n```\n{marks}```\n", "text.md": f"# Text\n\n{marks}"})
-    await browser.send("/folders", do="follow", path=str(notes))
+    await browser.send("/folders", do="follow", path=str(notes), to="trusted")
     await settle(seconds=90)
     _, page = await browser.get("/folders")
     boxes = {

@@ -12,7 +12,7 @@ from tests.support.audience_changes import imported
 from tests.support.authoring import seen
 from tests.support.inside import Inside
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 SHOWS_PLAN = "![Plan](plan.svg)\n"
 
 

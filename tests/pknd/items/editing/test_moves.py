@@ -22,6 +22,8 @@ from tests.support.machines import another_machine, befriend, join, meet
 from tests.support.page import anna
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 __all__ = ["anna"]
 
 CONTENTS = """# Table of contents

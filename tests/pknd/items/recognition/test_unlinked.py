@@ -24,6 +24,8 @@ from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, erase, page, wiki
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 TEXT = "# Printing\n\nAsk the caretaker.\n\nIt jams.\n\n![](whole.png)\n"
 CHAT = {1000: "Dismiss the gardener on Friday"}
 

@@ -18,6 +18,8 @@ from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.usefixtures("imports_for_friends")
+
 GERMAN = "Die Schlehe ist ein Strauch, und ihre Früchte sind erst nach dem ersten Frost genießbar. "
 ENGLISH = "The sloe is a shrub, and its fruits can be eaten only after the first frost of the year. "
 

@@ -15,7 +15,7 @@ from pkn_protocol.control.work import IMPORT, ImportRequest
 from pknd.base.advice import with_advice
 from tests.support.inside import Inside
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 async def imported(home: Path, *paths: Path) -> dict[str, Any]:

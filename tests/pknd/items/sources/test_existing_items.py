@@ -10,7 +10,7 @@ from pknd.storage.store.social.recovery import begin_recovery
 from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 
 async def test_a_folder_whose_items_came_back_is_not_doubled(tmp_path: Path) -> None:

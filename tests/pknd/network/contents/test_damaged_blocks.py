@@ -24,7 +24,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside, until
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
 
 MB = 1024 * 1024
 

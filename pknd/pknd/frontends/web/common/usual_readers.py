@@ -31,14 +31,14 @@ async def choose_default_readers(request: web.Request, requested: str = "") -> s
     names_contacts = all(map(context.is_contact, requested.split(", ")))
     if requested == PRIVATE or requested in can_write_to or names_contacts:
         audience = requested
-    elif not teams or (has_chosen_default and default.value not in can_write_to):
+    elif has_chosen_default and default.value not in can_write_to:
         audience = default.value
     elif last_root is not None and last_root.circle in can_write_to and not requested:
         audience = PRIVATE if last_root.circle in teams_of_two else last_root.circle
-    elif has_chosen_default or requested or (await context.known_people()).trusted_names:
+    elif has_chosen_default or (requested and teams) or (await context.known_people()).trusted_names:
         audience = default.value
     else:
-        # An invitation link makes nobody trust anybody, so the usual readers would be nobody.
+        # The user trusts nobody, so the usual readers would be whoever is trusted later.
         audience = teams[0].name if len(teams) == 1 and last_root is None else PRIVATE
     # A text that was meant for a team must not go to other people instead.
     return audience if can_write_to.get(audience, True) else PRIVATE

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
-from pknd.storage.store.settings import FOLDER_ASKS, FOLDER_PAGES
+from pknd.storage.store.settings import FOLDER_PAGES
 
 
 @value_class
@@ -27,8 +27,6 @@ class FollowedFolder:
     """Whether the folder is a mount point."""
     as_pages: bool = False
     """Whether new notes are published as pages, which other people can edit."""
-    asks_about_unshown: bool = False
-    """Whether new files with data that pkn does not show wait for the user's consent."""
 
 
 def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
@@ -42,7 +40,6 @@ def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
             quiet_seconds,
             bool(mount),
             FOLDER_PAGES.of(number).exists(db),
-            FOLDER_ASKS.of(number).exists(db),
         )
         for number, path, audience, default_audience, quiet_seconds, mount in rows
     ]
@@ -61,9 +58,8 @@ def follow_folder(db: sqlite3.Connection, folder: FollowedFolder, stamps: Iterab
             folder.is_mount,
         ),
     )
-    for setting, is_set in ((FOLDER_PAGES, folder.as_pages), (FOLDER_ASKS, folder.asks_about_unshown)):
-        if is_set and (number := _folder_number(db, folder.path)) is not None:
-            setting.of(number).put(db, b"")
+    if folder.as_pages and (number := _folder_number(db, folder.path)) is not None:
+        FOLDER_PAGES.of(number).put(db, b"")
     add_stamps(db, folder.path, stamps)
 
 
@@ -77,7 +73,6 @@ def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
     if number is not None:
         db.execute("DELETE FROM followed_file WHERE folder = ?", (number,))
         FOLDER_PAGES.of(number).remove(db)
-        FOLDER_ASKS.of(number).remove(db)
         db.execute("DELETE FROM followed_folder WHERE number = ?", (number,))
 
 
