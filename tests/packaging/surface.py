@@ -83,6 +83,11 @@ def _defined_names(module: ModuleType) -> set[str]:
     return names
 
 
+def _enum_part(member: Enum) -> str:
+    """Only texts travel in JSON. A number of `auto()` is no promise."""
+    return f"{member.name}={member.value}" if isinstance(member.value, str) else member.name
+
+
 def _python(name: str, value: Any, shown: set[str]) -> Entries:
     if isinstance(value, Route):
         yield name, _route_parts(value)
@@ -91,7 +96,7 @@ def _python(name: str, value: Any, shown: set[str]) -> Entries:
     elif not inspect.isclass(value):
         yield name, []
     elif issubclass(value, Enum):
-        yield name, [f"{member.name}={member.value}" for member in value]
+        yield name, [_enum_part(member) for member in value]
     elif is_dataclass(value):
         yield name, list(_keys(value))
     else:

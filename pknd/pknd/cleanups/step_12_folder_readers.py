@@ -63,9 +63,11 @@ def _infer_choices(db: sqlite3.Connection) -> list[FolderChoice]:
         is_counted = audience is not None and not _is_kept_by_rule(db, source.item, audience)
         for root in filter(is_root, path.parents):
             audiences[root].update([audience] if audience and is_counted else ())
+    common_audiences = {root: _common_audience(found) for root, found in audiences.items()}
+    # A default would give way to a new file's front matter, and a folder that is private must not.
     return [
-        FolderChoice(root, _common_audience(found), _BEFORE_ALL_CHOICES, is_default=True)
-        for root, found in audiences.items()
+        FolderChoice(root, audience, _BEFORE_ALL_CHOICES, is_default=audience != PRIVATE)
+        for root, audience in common_audiences.items()
     ]
 
 

@@ -17,7 +17,7 @@ from cachetools import FIFOCache
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import (
     FailedFile,
     FileNote,
@@ -106,6 +106,9 @@ class _KeptBackFile:
     reason: str
     source: Source | None
     """The item and version that had been published from this path when the file was kept back, if any."""
+
+
+_SECRET_CODES = (NoticeCode.UNSHOWN, NoticeCode.CREDENTIAL, NoticeCode.CREDENTIAL_IN_CHANGE)
 
 
 class FolderFollower:
@@ -226,6 +229,7 @@ class FolderFollower:
             *self._list_conflicted_paths(),
         ]
         approved_paths = [path for path in kept_back_paths if format_path(path) in names]
+        self._check_consent_to_secrets(approved_paths, consent)
         scan_result = await run_in_own_thread(
             partial(scan_folder, self._env.store, self.folder, frozenset(), allowed=approved_paths)
         )
@@ -274,6 +278,16 @@ class FolderFollower:
                     self._relink_notes()
                     self._request_whole_scan()
                 yield step
+
+    def _check_consent_to_secrets(self, paths: Sequence[Path], consent: Consent) -> None:
+        """Refuse a script's yes to files that wait for a secret, unless it allows secrets."""
+        if consent.can_ask or consent.covers_all:
+            return
+        for path in paths:
+            waiting = self._kept_back_files.get(str(path))
+            if waiting and any(code.matches(waiting.reason) for code in _SECRET_CODES):
+                problem = f"nothing was shared, because of {format_path(path)}: {waiting.reason}"
+                raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.SEND_ANYWAY))
 
     def _select_prose(self, approved_paths: Sequence[Path], consent: Consent) -> Container[Path]:
         """Select the files whose guess is overruled: by the option, or by a question that has quoted it."""

@@ -53,12 +53,12 @@ def list_choices_to_remember(job: ImportJob, scan: ImportScan) -> list[FolderCho
     for root in job.converted.without_exports(job.roots):
         if not root.is_dir() or is_uploaded(root / "-") or scan.choices.find(root) is not None:
             continue
+        # As the oldest choice, it takes nothing from those for subfolders, unless files go out unasked.
+        time = job.env.now() if job.is_followed else 0
         if scan.has_own_default:
-            # As the oldest choice, it takes nothing from those for subfolders, unless files go out unasked.
-            time = job.env.now() if job.is_followed else 0
             choices.append(FolderChoice(root, scan.default_audience, time, is_default=True))
         elif root in find_unchosen_paths(job, scan):
-            choices.append(FolderChoice(root, PRIVATE, job.env.now()))
+            choices.append(FolderChoice(root, PRIVATE, time))
     return choices
 
 

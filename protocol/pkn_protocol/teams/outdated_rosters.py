@@ -44,7 +44,8 @@ def missed_removals(team: LogCircle, rosters: Sequence[Roster]) -> frozenset[Aut
             later_rosters = [
                 roster for roster in rosters if roster.membership.left.get(mark(person)) == left_at
             ]
-            if not _knows_removal(_known_epochs(log, seat), later_rosters):
+            number = _epoch_after_removal(rosters, later_rosters, person)
+            if not _knows_removal(_known_epochs(log, seat), later_rosters, number):
                 removed.add(person)
     return frozenset(removed)
 
@@ -84,10 +85,19 @@ def _known_epochs(log: ChangeLog, change: Cid) -> dict[bytes, int]:
     return {act.tag: act.number for epoch, act in log.acts(OldEpoch) if log.knows(change, epoch.id)}
 
 
-def _knows_removal(known_epochs: Mapping[bytes, int], later_rosters: Sequence[Roster]) -> bool:
-    """Tell whether the known epochs include the one that a removal began. `later_rosters` report it."""
-    # The first report is sealed with the old key, so that the removed person can read it.
-    number = min(roster.number for roster in later_rosters) + 1
+def _epoch_after_removal(rosters: Sequence[Roster], later_rosters: Sequence[Roster], person: AuthorId) -> int:
+    """Return the number of the epoch that a removal began. `later_rosters` report it."""
+    number = min(roster.number for roster in later_rosters)
+    # A member reads the first report, which is sealed with the old key. A former member gets none.
+    has_left_before = any(
+        roster.number < number and mark(person) in roster.membership.left for roster in rosters
+    )
+    was_in_that_epoch = any(roster.number == number and person in roster.members for roster in rosters)
+    return number if has_left_before and not was_in_that_epoch else number + 1
+
+
+def _knows_removal(known_epochs: Mapping[bytes, int], later_rosters: Sequence[Roster], number: int) -> bool:
+    """Tell whether the known epochs include the one with this number, which a removal began."""
     if max(known_epochs.values(), default=0) < number:
         return False
     # Two devices can each begin an epoch with this number. A log lacks the epochs of a deleted circle.

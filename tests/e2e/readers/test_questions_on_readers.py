@@ -12,7 +12,7 @@ import pkn_cli
 import pkn_client
 from pkn_system import system
 from tests.support.folders import write
-from tests.support.harness import running, wait_for
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode
 from tests.support.released import ReleasedNode
 from tests.support.secrets import TOKEN, WIFI, workbook
@@ -269,5 +269,30 @@ def test_an_upgrade_gives_each_folder_the_readers_of_its_items(tmp_path):
     with running(anna := InsideNode("Anna", tmp_path)):
         before = audiences(anna)
         for folder in expected:
-            anna.pkn("import", add_note(folder, "later"))
+            opening = "---\naudience: public\n---\n" if folder == "diary" else ""
+            anna.pkn("import", add_note(folder, "later", opening))
         assert audiences(anna) == before | {f"{folder} later": to for folder, to in expected.items()}
+
+
+def test_a_first_import_of_its_parent_leaves_a_folder_its_readers(tmp_path):
+    notes = tmp_path / "notes"
+    with running(anna := InsideNode("Anna", tmp_path)):
+        anna.pkn("import", str(write(notes / "shared", {"a.md": "# First\n"})), *FOR_FRIENDS)
+        anna.pkn("import", str(write(notes, {"diary.md": "# Diary\n"})))
+        anna.pkn("import", str(write(notes, {"shared/b.md": "# Later\n"})))
+        assert audiences(anna) == {"First": "trusted", "Diary": "private", "Later": "trusted"}
+
+
+@pytest.mark.parametrize("kind", ["password", "hidden rows", "raw data"])
+def test_a_scripts_yes_to_waiting_files_shares_no_secret(tmp_path, kind):
+    (folder := tmp_path / "notes").mkdir()
+    notes = str(folder)
+    with running(anna := Node("Anna", tmp_path)):
+        anna.pkn("follow", notes, *FOR_FRIENDS, "--yes", "--rest", "0")
+        write(folder, RISKY[kind])
+        wait_for("the file", lambda: bool(anna.pkn("follow")["folders"][0]["kept_back"]))
+        refusal = anna.run("follow", notes, "--share-kept", "--yes")
+        assert refusal.returncode == 1 and "--allow-secrets" in refusal.stderr
+        assert "trusted" not in audiences(anna).values()
+        anna.pkn("follow", notes, "--share-kept", "--allow-secrets")
+        assert list(audiences(anna).values()) == ["trusted"]

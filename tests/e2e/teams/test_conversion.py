@@ -459,3 +459,18 @@ def test_a_recovered_founder_shuts_her_lost_computer_out(computers: Computers, h
     resume(anna)
     assert members(anna) == members(bruno) == {"Bruno"}
     assert lacks_newest_key(lost, anna)
+
+
+def test_a_person_who_was_removed_twice_can_be_added_again(computers: Computers) -> None:
+    anna, bruno = computers.old("Anna"), computers.new("Bruno")
+    anna.trust(bruno)
+    bruno.trust(anna)
+    found(anna, bruno)
+    for _ in range(2):
+        anna.pkn("team", "remove", "aero", bruno.id, "--yes")
+    anna = computers.upgrade(anna)
+    anna.connect(bruno)
+    anna.pkn("team", "add", "aero", "Bruno")
+    for writer, reader, title in ((anna, bruno, "Welcome"), (bruno, anna, "Thanks")):
+        write(writer, title)
+        await_page(reader, title)

@@ -257,8 +257,11 @@ class Room:
             typists = set(map(tree.author_of_tab, tabs)) - {None}
             if len(typists) > 1 or not may_hold_deleted_words(tree.batches(tree.order)):
                 return True
-            self._withheld_tree = tree
-            self._changed.set()
+            # Only the host is sure to have all batches. The newcomer calls it too.
+            if self.session.upstream is None and self.current_draft is not None:
+                self.current_draft.was_open = True
+                self._withheld_tree = tree
+                self._changed.set()
         return False
 
     def _is_peer_writer(self, connection: Connection) -> bool:
