@@ -173,7 +173,7 @@ def tidy_up_after_a_leaver(anna: Page, chiara: Page, repair: str) -> None:
     anna.get_by_label("More", exact=True).click()
     anna.locator("#delete > summary").click()
     press(anna, "Move to the trash")
-    visit(chiara, "/", "is no longer in the team")
+    visit(chiara, "/", "Anna removed Bruno from the team")
     visit(chiara, "/trash", "Wing repair")
     press(chiara, "Restore")
     visit(anna, "/search?q=epoxy", "Wing repair")
