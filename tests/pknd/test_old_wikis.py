@@ -77,12 +77,12 @@ async def test_views_do_not_read_all_unread_entries(tmp_path: Path, unread: int)
 
 
 @sizes("changes", 16, 100)
-async def test_a_circle_does_not_read_its_rosters_for_each_question(tmp_path: Path, changes: int) -> None:
+async def test_a_circle_does_not_read_its_changes_for_each_question(tmp_path: Path, changes: int) -> None:
     young, old = await costs(old_wiki.old_circle, tmp_path, 4, changes, without=old_wiki.NEWCOMER)
     front = "its front page"
     assert_level({front: young[front]}, old, steps=50 * changes)
-    # A change of members reads the circle's keys and departures.
-    assert_level(young, old, steps=250 * changes, decodes=4 * changes)
+    # A change of members reads the circle's log, keys and departures.
+    assert_level(young, old, steps=850 * changes, decodes=4 * changes)
 
 
 @sizes("links, pages", (20, 150), (1500, 4000))

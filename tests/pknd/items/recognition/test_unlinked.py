@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.discovering import WhoRequest
-from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.control.query import QueryRequest
@@ -171,8 +171,11 @@ async def test_an_erasure_names_every_file_that_may_hide_the_words(tmp_path):
         for name in names:
             picture_of(name, (300, 100)).save(tmp_path / name)
         (tmp_path / "stamped.pdf").write_bytes(pdf("Copy from the town archive. " * 5))
-        for name in (*names, "stamped.pdf"):
+        for name in names:
             await publish(anna, tmp_path / name, CIRCLE)
+        # Its one long line runs off the page, which counts as hidden content.
+        stamped = PublishRequest(path=str(tmp_path / "stamped.pdf"), audience=CIRCLE, secret=True)
+        await anna.daemon.items.service.publish(stamped)
         await page(anna, "# Plain text")
         steps = anna.daemon.items.service.retract_all(RetractRequest(words="gardener", circle=CIRCLE))
         pictures, documents = [step async for step in steps][-1].warnings  # type: ignore[union-attr]
