@@ -46,6 +46,7 @@ from pknd.storage.store.records.lookup import (
     outgoing_records_of,
     standing_records_of,
 )
+from pknd.storage.store.records.sync.past import past_among
 from pknd.storage.store.social.circles import epochs_of, latest_grants
 from pknd.storage.store.social.people import device_record_id
 
@@ -123,7 +124,7 @@ class BundleExport:
         )
         rows = []
         for version in select_versions(db, export_request, self._people.view, now=self._env.now()):
-            if version.scope and version.scope not in scopes:
+            if (version.scope and version.scope not in scopes) or past_among(db, [version.record.id]):
                 continue
             if request.since is None or outgoing_records_of(
                 db, version.record.item_id, scopes=scopes, since=request.since
@@ -259,7 +260,8 @@ def _find_needed_versions(
 ) -> list[ExportedItem]:
     """List the versions whose contents a receiver needs in order to see the same text as the user.
 
-    These are each item's current versions, and the earlier versions that are needed to merge them.
+    These are each item's current versions, and the earlier versions that are needed to merge them,
+    unless those are past.
     """
     states = [
         state_of(db, version.record.item_id) for row in rows if (version := get_by_rowid(db, row)) is not None
@@ -267,9 +269,9 @@ def _find_needed_versions(
     needed_ids = dict.fromkeys(
         cid for state in states for cid in (*state.heads, *versions_in_plan(state.text_merge.plan))
     )
-    versions_in_scope = (
-        version for version in load_versions(db, needed_ids) if not version.scope or version.scope in scopes
-    )
+    past_ids = past_among(db, list(needed_ids))
+    versions = load_versions(db, [cid for cid in needed_ids if cid not in past_ids])
+    versions_in_scope = (version for version in versions if not version.scope or version.scope in scopes)
     return [replace(describe_item(db, version), is_single_version=True) for version in versions_in_scope]
 
 

@@ -26,7 +26,7 @@ from pkn_protocol.control.feeds import (
 )
 from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import cid_text, parse_cid
 from pkn_protocol.records.model import Record
 from pknd.base.disk import (
     FileReplacement,
@@ -51,6 +51,7 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 from pknd.items.links.targets import item_id_in_link
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.sync.past import past_among
 from pknd.storage.store.sources.served_feeds import (
     StoredServedFeed,
     keep_label,
@@ -297,6 +298,8 @@ class OwnFeeds:
         if item not in (detail.id, detail.item) or not is_allowed_in_feed(
             self._writer.normalise_audience(choice), detail.audience
         ):
+            raise _no_such_feed_error()
+        if await self._store.read(lambda db: past_among(db, [parse_cid(detail.id)])):
             raise _no_such_feed_error()
         return await self._writer.items.payload(
             detail.id, timeout_s=_CONTENT_TIMEOUT_S, first=first, last=last

@@ -28,6 +28,7 @@ from pknd.items.editing.joins import JoinPublisher
 from pknd.items.editing.service import EditingService
 from pknd.items.live.colleagues import Colleagues
 from pknd.items.live.service import LiveEditing
+from pknd.items.publishing.bridges import write_queued_bridges
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.web_pages import WebPageFetcher
 from pknd.items.reading.collections import Collections
@@ -180,6 +181,9 @@ class ItemServices:
                 people, partial(self.repeated_audience_changes.run, network.caught_up_with_devices)
             ),
             "joins": writing_loop(people, partial(join_publisher.run, network.sync)),
+            "bridges": writing_loop(
+                people, partial(write_queued_bridges, env, people, network.sync, publisher.announce_stored)
+            ),
             "missed notices": writing_loop(
                 people, partial(missed_notices.run, network.sync.wait_until_caught_up)
             ),

@@ -27,6 +27,7 @@ from pknd.storage.store.records.quotas.supplied import (
     copy_of,
     is_reserved,
 )
+from pknd.storage.store.records.sync.past import past_among
 
 ITEM_STATUS_KINDS = ("retraction", "place")
 """The kinds of record that delete an item, or move it to the trash."""
@@ -53,7 +54,7 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
     main_version = current.record if current and current.head else redirect_notice_of(db, item)
     records = []
     if main_version:
-        if not _may_serve(main_version, copy, authors):
+        if not _may_serve(main_version, copy, authors) or past_among(db, [main_version.id]):
             return []
         records.append(main_version)
     rows = db.execute(
@@ -149,7 +150,8 @@ class _SendableState:
     def _load(self, ids: Collection[Cid]) -> list[Record]:
         """Load those of the records `ids` that may be sent."""
         copy = self._copy
-        versions = load_versions(self._db, ids)
+        past_ids = past_among(self._db, list(ids))
+        versions = load_versions(self._db, [cid for cid in ids if cid not in past_ids])
         public = (version.record for version in versions if version.shown and not version.scope)
         return [
             record for record in public if record.author in self._authors or (copy and copy.covers(record))

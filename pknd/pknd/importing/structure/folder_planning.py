@@ -37,8 +37,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folders.trees import TreeReader
 from pknd.storage.store.records.items.places import place_of
-from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.items.versions import state_records_of
+from pknd.storage.store.records.items.states import state_of, state_records_of
 from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.settings import IMPORT_TOP, Setting
 from pknd.storage.store.sources.source_files import Source, source_paths_below

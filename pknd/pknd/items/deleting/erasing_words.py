@@ -47,8 +47,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_payload, read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.discussion.recognised import stored_words
-from pknd.storage.store.records.items.states import current_version, state_of
-from pknd.storage.store.records.items.versions import state_records_of
+from pknd.storage.store.records.items.states import current_version, state_of, state_records_of
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, decode_stored
 from pknd.storage.store.store import Store
 

@@ -53,8 +53,8 @@ from pknd.storage.store.records.items.audience_changes import current_item_id, r
 from pknd.storage.store.records.items.hidden_comments import hidden_records
 from pknd.storage.store.records.items.late_versions import late_versions
 from pknd.storage.store.records.items.links import linked_ids
-from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.items.versions import level_of, state_records_of
+from pknd.storage.store.records.items.states import state_of, state_records_of
+from pknd.storage.store.records.items.versions import level_of
 from pknd.storage.store.settings import SAVED_MISSED_VERSION
 
 

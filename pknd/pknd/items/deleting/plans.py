@@ -46,9 +46,9 @@ from pknd.storage.store.records.deleting.drops import dropped_versions, drops_of
 from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.items.audience_changes import replacement_of
 from pknd.storage.store.records.items.distinct_versions import distinct_records_sql
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import state_of, state_records_of
 from pknd.storage.store.records.items.version_list import distinct_versions
-from pknd.storage.store.records.items.versions import level_of, state_records_of
+from pknd.storage.store.records.items.versions import level_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.store import Store
 

@@ -74,7 +74,10 @@ def _find_deletion(
     The title is that of the page or of its copy after a move, and is None if both are gone. The last value is
     true if the user erased the whole page on this device, and so wants its draft deleted too.
     """
-    query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
+    query = (
+        "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') AND NOT is_bridge"
+        " ORDER BY time DESC LIMIT 1"
+    )
     deletion = next((decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
     states = [state_of(db, candidate) for candidate in (*successor_items(db, item), item)]
     title = next((state.text_merge.title for state in states if state.heads and not state.ended), None)

@@ -2,7 +2,8 @@
 
 Normally each reader's machine merges the edits itself. That needs the version on which both edits are based.
 A team member who cannot decrypt old versions lacks that version, and so needs the join (SPEC, Pages,
-Merging).
+Merging). So does any later reader outside teams. There a join also makes the replaced versions past, and the
+owner writes one when a friend has taken a line out of her page.
 """
 
 from __future__ import annotations
@@ -16,19 +17,24 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.ancestry import versions_in_plan
+from pkn_protocol.text.replaced_lines import find_replaced_lines
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.items.editing.restating import draft_current_text
+from pknd.items.publishing.bridges import read_title_and_text
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import WriteConflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.versions.editors import may_edit
-from pknd.items.versions.item_text import load_versions
+from pknd.items.versions.item_text import load_versions, read_merged_text
 from pknd.network.sync.service import Sync
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.versions import gather_knowledge
+from pknd.storage.store.records.sync.bridges import unjoined_items
+from pknd.storage.store.records.sync.past import present_versions
 
 TURN_SECONDS = 5.0
 """Time that each author waits for the previous author to publish a merged version.
@@ -38,7 +44,7 @@ The authors of concurrent versions take turns, so that usually only one of them 
 _DEBOUNCE_SECONDS = 0.5
 _SYNC_CATCH_UP_TIMEOUT_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
-_TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
+_TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.UNJOINED, Topic.REMOVALS, Topic.PEOPLE)
 
 _ReadableEpochs = Mapping[str, set[frozenset[bytes]]]
 """For each circle, what its members without access to the full history can decrypt.
@@ -62,14 +68,14 @@ class JoinPublisher:
     async def run(self, sync: Sync) -> None:
         store = self._env.store
         changes = store.changes
-        people_changes, record_changes, commit_wakeup = (
-            changes.wakeup(*topics) for topics in ([Topic.PEOPLE], _TRIGGER_TOPICS, [Topic.COMMITS])
-        )
+        record_changes = changes.wakeup(*_TRIGGER_TOPICS)
+        commit_wakeup = changes.wakeup(Topic.COMMITS)
+        idle_wakeup = changes.wakeup(Topic.PEOPLE, Topic.UNJOINED)
         seen_change_count = -1
         items = list[Cid]()
         while True:
-            if not self._find_readable_epochs():
-                await people_changes.wait()
+            if not (self._find_readable_epochs() or await store.read(unjoined_items)):
+                await idle_wakeup.wait()
                 continue
             await store.pause.wait()
             # A join, or the trash, may be among the records that are on their way.
@@ -83,7 +89,8 @@ class JoinPublisher:
             await self._publish_due_merges(states, readable_epochs)
             delay = min(self._publish_time_by_heads.values(), default=math.inf) - self._env.monotonic()
             # No topic signals the arrival of a text.
-            wakeup = commit_wakeup if any(state.text_merge.awaited for state in states) else record_changes
+            awaits_text = await store.read(partial(_awaits_text, states=states))
+            wakeup = commit_wakeup if awaits_text else record_changes
             await wakeup.wait(None if delay == math.inf else max(delay, 0), debounce=_DEBOUNCE_SECONDS)
 
     def _find_readable_epochs(self) -> _ReadableEpochs:
@@ -98,14 +105,14 @@ class JoinPublisher:
         return {name: epoch_sets for name, epoch_sets in epoch_sets_by_circle.items() if epoch_sets}
 
     def _find_forked_items(self, db: sqlite3.Connection, circles: Sequence[str]) -> list[Cid]:
-        """List the circles' items that have several concurrent versions, at least one of them by the user."""
+        """List the items that have several concurrent or present versions, at least one by the user."""
         query = (
             "SELECT item FROM item_state WHERE circle = ? AND live AND NOT attached AND state IS NOT NULL AND"
             " (SELECT count(*) > 1 AND max(author = ?) FROM record WHERE item = item_state.item AND head)"
         )
-        return [
-            Cid(item) for circle in circles for (item,) in db.execute(query, (circle, self._env.keys.author))
-        ]
+        me = self._env.keys.author
+        team_items = [Cid(item) for circle in circles for (item,) in db.execute(query, (circle, me))]
+        return team_items + unjoined_items(db)
 
     async def _publish_due_merges(
         self, states: Sequence[ItemState], readable_epochs: _ReadableEpochs
@@ -135,6 +142,8 @@ class JoinPublisher:
         At position 0 the machine publishes at once. Return None if no member needs the merged version, or if
         the user may not publish that version.
         """
+        if state.circle is None:
+            return self._queue_position_outside_teams(db, state)
         merged_version_ids = state.text_merge.merged
         own_keys = self._env.keys
         if len(merged_version_ids) < 2 or state.is_trashed or not set(merged_version_ids) <= set(state.heads):
@@ -165,6 +174,41 @@ class JoinPublisher:
         own_head_record = next(head.record for head in heads if head.record.author == own_keys.author)
         return authors.index(own_keys.author) + (0 if own_head_record.by == own_keys.device else len(authors))
 
+    def _queue_position_outside_teams(self, db: sqlite3.Connection, state: ItemState) -> int | None:
+        """Like `_queue_position`. The user signs only her own words, and those of people whom she trusts."""
+        keys = self._env.keys
+        people = self._publisher.people
+        files = self._env.store.files
+        present = present_versions(db, state.item)
+        own_version = next((version for version in present if version.author == keys.author), None)
+        if (
+            own_version is None
+            or state.is_trashed
+            or state.text_merge.unmerged
+            or not may_edit(state, people)
+        ):
+            return None
+        heads = [version for version in present if version.id in state.heads]
+        authors = list(dict.fromkeys(head.author for head in heads))
+        is_owner = state.owner == keys.author
+        if not (is_owner or keys.author in authors) or not set(authors) <= {keys.author, *people.trusted}:
+            return None
+        merged = read_merged_text(db, files, state.text_merge)
+        if merged is None:
+            return None
+        # Only the owner's version makes other people's versions past.
+        replaceable = (version for version in present if is_owner or version.author == keys.author)
+        texts = {version.id: read_title_and_text(db, files, version) for version in replaceable}
+        has_replaced_lines = bool(find_replaced_lines(texts.values(), f"{merged.title}\n{merged.text}"))
+        # Equal texts merge without their base, and a conflict is left to a person.
+        needs_base = (
+            len({read_title_and_text(db, files, head) for head in heads}) > 1 and not merged.conflicts
+        )
+        if not (has_replaced_lines or needs_base):
+            return None
+        turn = 0 if is_owner else 1 + authors.index(keys.author)
+        return turn + (0 if own_version.by == keys.device else 1 + len(authors))
+
     async def _publish_merged_text(self, state: ItemState) -> bool:
         """Publish an item's merged text as a new version. Return False if the caller should retry later."""
         store = self._env.store
@@ -179,6 +223,14 @@ class JoinPublisher:
             log.event("join.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code)
             return False
         return True
+
+
+def _awaits_text(db: sqlite3.Connection, states: Sequence[ItemState]) -> bool:
+    def lacks_text(state: ItemState) -> bool:
+        has_text = gather_knowledge(db, state.item).has_text
+        return not all(has_text(head.record) for head in load_versions(db, state.heads))
+
+    return any(state.text_merge.awaited or lacks_text(state) for state in states)
 
 
 def _read_states(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:

@@ -18,6 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.items.contents.media_texts import store_document_text
 from pknd.items.contents.payloads import FileReference, PlannedPayload
 from pknd.items.contents.stored_findings import remember_findings
+from pknd.items.publishing.bridges import BridgeWriter
 from pknd.items.publishing.preconditions import Precondition, WriteConflict
 from pknd.items.publishing.version_drafts import SignedDraft
 from pknd.items.publishing.write_checks import (
@@ -43,6 +44,7 @@ from pknd.storage.store.records.admission.batch import IncomingRecord
 from pknd.storage.store.records.admission.ingest import IngestOutcome
 from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.records.items.other_writers import put_other_writers
+from pknd.storage.store.records.sync.past import may_become_past
 from pknd.storage.store.sources.kept_back import release_published
 from pknd.storage.store.sources.source_files import Source, move_source, put_sources
 from pknd.storage.store.sources.web_pages import saved_page
@@ -90,10 +92,13 @@ class Commit:
         if versions:
             store_versions(db, self.env, checks, versions)
         stored = self._store_drafts(checks, records)
+        bridge_writer = BridgeWriter(db, self.env, checks)
         # Recognised words are renewed only now, since an erasure may just have cleaned them.
         for version in versions:
-            if version.draft.same_content_as is not None:
+            is_edit_outside_teams = version.record.item and may_become_past(version.record)
+            if version.draft.same_content_as is not None or is_edit_outside_teams:
                 checks.renew_words(version.record)
+            bridge_writer.after_edit(version.record)
         self._run_transaction_callbacks(db)
         return checks, stored
 

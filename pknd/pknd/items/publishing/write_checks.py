@@ -18,6 +18,7 @@ from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import is_bridge
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
@@ -49,6 +50,7 @@ from pknd.storage.store.records.discussion.recognised import stored_words, versi
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE, refresh_stale_items
 from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.sync.past import may_become_past
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.teams import known_circle
 from pknd.storage.store.sources.web_pages import page_of_version, saved_page
@@ -203,7 +205,7 @@ class WriteChecks:
         self, record: Record, *, use_older_keys: bool = False, readers_of: Cid | None = None
     ) -> IngestOutcome:
         """Seal and store a record that has no payload. Raises DomainError if the store refuses it."""
-        if record.kind == DROP:
+        if record.kind == DROP and not is_bridge(record):
             self._copy_inherited_page_or_words(record)
         key = self._choose_key(record, readers_of)
         scope = PUBLIC_SCOPE if key is None else key.tag
@@ -240,12 +242,14 @@ class WriteChecks:
     def renew_words(self, version: Record) -> None:
         """Store a file's recognised words again for `version`, if the existing ones do not suffice.
 
-        That is the case if they expire sooner, or if newcomers to the team can read only this version.
+        That is the case if they expire sooner, or if newcomers can read only this version.
         """
 
         def needs_copy(subject_id: Cid | None) -> bool:
             subject = get_record(self._db, subject_id) if subject_id else None
             expires_sooner = subject is not None and subject.record.expires not in (None, version.expires)
+            if subject_id != version.id and may_become_past(version):
+                return True
             return expires_sooner or bool(self._find_past_key(version.audience or PUBLIC, subject_id))
 
         self._copy_recognised_words(version, needs_copy)

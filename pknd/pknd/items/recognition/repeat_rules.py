@@ -24,7 +24,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.deleting.drops import drops_of
 from pknd.storage.store.records.discussion.recognised import has_same_content, stored_words
 from pknd.storage.store.records.items.audience_changes import earlier_items
-from pknd.storage.store.records.items.versions import state_records_of
+from pknd.storage.store.records.items.states import state_records_of
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
 
 ERASED_MESSAGE = "an admin has erased words or comments of it, so only a new upload is recognised"

@@ -14,7 +14,7 @@ from pknd.items.links.targets import item_id_in_link
 from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.deleting.drops import dropped_versions
+from pknd.storage.store.records.deleting.drops import absent_versions
 from pknd.storage.store.records.items.audience_changes import (
     current_item_id,
     earlier_items,
@@ -77,7 +77,7 @@ def check_readers_unchanged(
 
 def _has_any_version(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid]) -> bool:
     item_ids = (stored.record.item_id for cid in versions if (stored := get_record(db, cid)))
-    return item in versions or item in item_ids or not dropped_versions(db, item).isdisjoint(versions)
+    return item in versions or item in item_ids or not absent_versions(db, item).isdisjoint(versions)
 
 
 def _is_id_of_item(db: sqlite3.Connection, typed_ref: str, item: Cid) -> bool:

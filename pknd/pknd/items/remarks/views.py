@@ -37,7 +37,7 @@ from pknd.items.versions.suggestions import find_open_suggestions
 from pknd.social.trust.ties import describe_blocked_readers, describe_missing_edits
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.deleting.drops import dropped_versions
+from pknd.storage.store.records.deleting.drops import absent_versions
 from pknd.storage.store.records.discussion.conversations import read_side
 from pknd.storage.store.records.discussion.remarks import Remarks, first_version_id, times_of
 from pknd.storage.store.records.items.audience_changes import earlier_items
@@ -79,7 +79,7 @@ def describe_comments(
     target_ids = {record.body.about for record in newest.values() if isinstance(record.body, model.Comment)}
     parent_ids = {cid for cid in target_ids if cid not in versions}
     if not parent_ids <= first_ids.keys():
-        parent_ids -= dropped_versions(db, comments[0].record.item_id)
+        parent_ids -= absent_versions(db, comments[0].record.item_id)
     copy = copy_of(db, comments[0].record.item_id)
     reader_set = view.reader_set(state_of(db, comments[0].record.item_id).audience)
     named_people = reader_set.readers | {reader_set.owner} if reader_set else frozenset()

@@ -18,9 +18,9 @@ from pknd.items.contents.hidden_comments import restore_own_comments, with_earli
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.deleting.drops import drops_of
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import state_of, state_records_of
 from pknd.storage.store.records.items.version_list import has_drops, recent_history
-from pknd.storage.store.records.items.versions import gather_knowledge, state_records_of
+from pknd.storage.store.records.items.versions import gather_knowledge
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 
 
@@ -135,7 +135,8 @@ def _load_merge_history(db: sqlite3.Connection, item: Cid, versions: Collection[
 
 def load_full_history(db: sqlite3.Connection, item: Cid) -> VersionHistory:
     return VersionHistory(
-        [stored.record for stored in state_records_of(db, item) if stored.record.is_item], drops_of(db, item)
+        [stored.record for stored in state_records_of(db, item) if stored.record.is_item],
+        drops_of(db, item, bridges=True),
     )
 
 

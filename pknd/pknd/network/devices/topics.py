@@ -37,6 +37,7 @@ from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch
 from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
+    KEEPS_PAST,
     MEMBER_ELSEWHERE,
     ON_BY_DEFAULT,
     SENDS_QUERIES_TO_TEAM,
@@ -274,6 +275,14 @@ def _write_device_name(db: sqlite3.Connection, keys: Keys, name: str, value: byt
     set_device_name(db, DeviceId(_parse_key(name)), value.decode())
 
 
+def _read_past_keepers(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return dict.fromkeys((keys.device.hex(), *KEEPS_PAST.members(db)), b"1")
+
+
+def _write_past_keeper(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    KEEPS_PAST.of(_parse_key(name)).put(db, b"")
+
+
 def _read_addresses(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     friends = {keys.author, *(author for author, opinion in opinions(db).items() if opinion.trust == TRUSTED)}
     return {
@@ -466,6 +475,7 @@ TOPICS: Mapping[str, Topic] = {
     "watched": Topic(_read_watched_targets, _write_watched_target, can_unset=True),
     "feed": Topic(_read_feeds, _write_feed, can_unset=True, in_place=True),
     "device": Topic(_read_device_names, _write_device_name),
+    "past": Topic(_read_past_keepers, _write_past_keeper),
     ADDRESS: Topic(_read_addresses, _write_address),
 }
 """All topics (kinds of shared state) by name, in the order in which they must be written.

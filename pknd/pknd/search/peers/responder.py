@@ -41,6 +41,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.index.catalogue import DocumentGroup
 from pknd.storage.store.index.restricted import DocumentSubset, NarrowedIndex
 from pknd.storage.store.records.lookup import get_records
+from pknd.storage.store.records.sync.past import past_among
 
 _DocsByCorrection = Mapping[tuple[str, str], Container[int]]
 """For each (typed word, correction), the documents that have the corrected word."""
@@ -161,6 +162,10 @@ def answer_query(
     if among is not None:
         matcher = replace(matcher, index=NarrowedIndex(matcher.db, among, matcher.index))
     result, passages = find_quoted_matches(matcher, parsed_query, filters, limit, leads)
+    # A file that only past versions show is still current, and so in the index.
+    past_ids = past_among(matcher.db, [hit.version.record.id for hit in result.hits])
+    if past_ids:
+        result = replace(result, hits=[hit for hit in result.hits if hit.version.record.id not in past_ids])
     items = [hit.version for hit in result.hits]
     ids_with_text = {
         stored.record.id for stored in items if matcher.text_of(matcher.db, stored).is_searchable

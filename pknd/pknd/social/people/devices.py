@@ -19,9 +19,11 @@ from pknd.base.version import is_too_old
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admission.removed_devices import is_removal_complete, removed_at
 from pknd.storage.store.records.admission.void_records import has_void_writing
+from pknd.storage.store.records.sync.bridges import has_unbridged_items
 from pknd.storage.store.settings import OWN_KEY
 from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.peers import PeerRow, get_peer
+from pknd.storage.store.social.people import devices_without_past
 
 MAX_NAME_CHARS = 64
 _MIN_ID_DIGITS = 4
@@ -46,7 +48,11 @@ class Devices:
     async def alerts(self) -> list[Alert]:
         def read_alerts(db: sqlite3.Connection) -> list[Alert]:
             devices = self._read_devices(db)
-            return self._unseen_alerts(devices) + self._earlier_key_alerts(db, devices)
+            return [
+                *self._unseen_alerts(devices),
+                *self._past_alerts(db, devices),
+                *self._earlier_key_alerts(db, devices),
+            ]
 
         return await self._env.store.read(read_alerts)
 
@@ -92,6 +98,22 @@ class Devices:
             for device in devices
             if not (device.this or device.connected or device.removed)
             and self._env.now() - (device.last_seen or device.added) > _ALERT_AFTER_OFFLINE_MS
+        ]
+
+    def _past_alerts(self, db: sqlite3.Connection, devices: Sequence[OwnDevice]) -> list[Alert]:
+        """Name the computers for which the bridges of the user's edited items wait."""
+        text = (
+            "your computer {!r} has not upgraded; until it does, new readers can get your old versions from"
+            " it, and get comments that repeat replaced lines, but may lack other comments on edited items"
+        )
+        if not has_unbridged_items(db):
+            return []
+        keys = self._env.keys
+        waited_for = {device.hex() for device in devices_without_past(db, keys.author, keys.device)}
+        return [
+            AlertKind.DEVICE_WITHOUT_PAST.note(text.format(device.name))
+            for device in devices
+            if device.id in waited_for
         ]
 
     def _earlier_key_alerts(self, db: sqlite3.Connection, devices: Sequence[OwnDevice]) -> list[Alert]:

@@ -16,6 +16,7 @@ from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
     DEVICE_NAME,
     FORGOTTEN_CHANGE,
+    KEEPS_PAST,
     OWNER_SQL,
     SENDS_QUERIES_TO_TEAM,
     SHARED_WATCH,
@@ -70,6 +71,10 @@ class Topic(IntEnum):
     """
     NOTICES = auto()
     """Another machine has moved an item that was edited on this machine."""
+    UNBRIDGED = auto()
+    """An item may need a bridge, a record that names what is past."""
+    UNJOINED = auto()
+    """An item outside teams has several present versions, and one of them is new."""
     DRAFTS = auto()
     """A draft was created or deleted, or an erasure has removed text from a draft."""
     CONVERSATIONS = auto()
@@ -149,6 +154,11 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         " AND EXISTS (SELECT 1 FROM kept_copy)",
     ),
     Topic.NOTICES: ("INSERT ON unchecked_notice",),
+    Topic.UNBRIDGED: ("INSERT ON unbridged_item",),
+    Topic.UNJOINED: (
+        "INSERT ON unjoined_item",
+        "INSERT ON record WHEN new.item IN (SELECT item FROM unjoined_item)",
+    ),
     Topic.DRAFTS: (
         "INSERT ON private_draft",
         "DELETE ON private_draft",
@@ -186,6 +196,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
                 CIRCLE_CHOICE.key,
                 DEVICE_NAME.key,
                 FORGOTTEN_CHANGE.key,
+                KEEPS_PAST.key,
                 SKIPPED_QUESTION.key,
                 SHARED_WATCH.key,
                 WORDS_FACT.key,

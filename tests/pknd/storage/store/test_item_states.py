@@ -16,19 +16,14 @@ from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.admission.departures import apply_admin
 from pknd.storage.store.records.deleting.removal import remove_records
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import state_of, state_records_of
 from pknd.storage.store.records.items.version_list import (
     count_versions,
     numbered_versions,
     version_numbers,
     writers_of,
 )
-from pknd.storage.store.records.items.versions import (
-    gather_knowledge,
-    refresh_stale_items,
-    set_near_authors,
-    state_records_of,
-)
+from pknd.storage.store.records.items.versions import gather_knowledge, refresh_stale_items, set_near_authors
 from pknd.storage.store.records.lookup import stored_versions
 from tests.protocol.pages.forgeries import PEOPLE, Forger
 from tests.protocol.pages.members import ADMIN, CIRCLE, payload_of

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import SCAN, SPEECH, recognition_kind_of
 from pknd.formats.capture.files.media_types import OCTET_STREAM, RECORDING_SIGNATURES
 from pknd.storage.store.index.file_uses import queue_link_check
-from pknd.storage.store.records.items.versions import state_records_of
+from pknd.storage.store.records.items.states import state_records_of
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowid, stored_from_row
 from pknd.storage.store.settings import RECOGNISED_WITH
 

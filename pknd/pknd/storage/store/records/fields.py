@@ -15,6 +15,7 @@ from typing import NamedTuple
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records import copies, hidden, places
 from pkn_protocol.records.authorship import is_open_to_assistants
+from pkn_protocol.records.drops import is_bridge
 from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import BadId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
@@ -75,6 +76,7 @@ class RecordFields(NamedTuple):
     tells: bytes | None = None
     """The owner to whom the writer of a public comment may be named."""
     is_open_to_assistants: bool = False
+    is_bridge: bool = False
 
 
 FIELD_COLUMNS = ", ".join(RecordFields._fields)
@@ -118,7 +120,7 @@ def fields_of(record: Record) -> RecordFields:
         return RecordFields(record.by, subject=hidden.about_of(record))
     if record.kind == places.KIND:
         return RecordFields(record.by, sets_trash=places.read_placement(record).trash is not None)
-    return RecordFields(record.by)
+    return RecordFields(record.by, is_bridge=is_bridge(record))
 
 
 def index_named_ids(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:

@@ -52,13 +52,10 @@ from pknd.storage.store.records.items.audience_changes import index_audience_cha
 from pknd.storage.store.records.items.item_names import index_names
 from pknd.storage.store.records.items.links import index_links
 from pknd.storage.store.records.items.places import put_new_items
-from pknd.storage.store.records.items.versions import (
-    PUBLIC_SCOPE,
-    STATE_KINDS,
-    refresh_item,
-    refresh_stale_items,
-)
+from pknd.storage.store.records.items.states import STATE_KINDS
+from pknd.storage.store.records.items.versions import PUBLIC_SCOPE, refresh_item, refresh_stale_items
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_by_rowid
+from pknd.storage.store.records.sync import past
 from pknd.storage.store.sources.shared_feeds import adopt_feed_entry
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
@@ -275,8 +272,10 @@ _SINGLE_EMPTY_BATCH_SQL = "SELECT 1 << 62"
 _FROM_ITEMS_WITH_HISTORY = (
     f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
 )
+_MAY_BECOME_PAST = past.may_become_past_sql()
 RECOMPUTATIONS = {
     "fields": Recomputation("SELECT rowid FROM record", _refill_field_columns),
+    "bridges": Recomputation(f"{_ROWIDS_WHERE} kind = 'drop'", _refill_field_columns),
     "comment_links": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment'", _refill_field_columns),
     # These mark texts for the background reader.
     "web_pages": Recomputation(
@@ -366,6 +365,14 @@ RECOMPUTATIONS = {
     "read_marks": Recomputation(_SINGLE_EMPTY_BATCH_SQL, _convert_read_marks),
     "folder_words": Recomputation(
         "SELECT record FROM item_state WHERE filed AND folder <> '/'", _index_folders
+    ),
+    "past_versions": Recomputation(
+        f"SELECT max(rowid) {_FROM_ITEMS_WITH_HISTORY} AND {_MAY_BECOME_PAST} GROUP BY item",
+        _for_each_record(lambda db, stored: refresh_item(db, stored.record.item_id)),
+    ),
+    "past_remarks": Recomputation(
+        f"{_ROWIDS_WHERE} {IS_REMARK} AND {_MAY_BECOME_PAST} AND rowid IN (SELECT record FROM replaced)",
+        _for_each_record(lambda db, remark: past.after_remark(db, remark.record)),
     ),
 }
 """All recomputations, in the order in which they run. Each may rely on the rows of earlier ones."""

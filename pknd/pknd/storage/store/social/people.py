@@ -12,7 +12,7 @@ from pkn_protocol.records.model import ITEM_KINDS, Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import records_of_kind
-from pknd.storage.store.settings import CHOSEN_NAME, UNTRUSTED_AT
+from pknd.storage.store.settings import CHOSEN_NAME, KEEPS_PAST, UNTRUSTED_AT
 from pknd.storage.store.social.own_settings import has_met_other_device
 
 
@@ -177,6 +177,12 @@ def devices_of(db: sqlite3.Connection, author: AuthorId) -> list[DeviceId]:
         (author,),
     )
     return [DeviceId(device) for (device,) in rows]
+
+
+def devices_without_past(db: sqlite3.Connection, me: AuthorId, this_device: DeviceId) -> list[DeviceId]:
+    """List the user's devices that have not said that they keep the past. A bridge would delete it there."""
+    others = (device for device in devices_of(db, me) if device != this_device)
+    return [device for device in others if not KEEPS_PAST.of(device).exists(db)]
 
 
 def author_of(db: sqlite3.Connection, device: DeviceId) -> AuthorId | None:

@@ -24,7 +24,8 @@ from pknd.storage.store.records.admission.ingest import apply_withheld
 from pknd.storage.store.records.deleting.drops import apply_drop
 from pknd.storage.store.records.deleting.retract import undo_retraction
 from pknd.storage.store.records.discussion.remarks import refresh_remarks
-from pknd.storage.store.records.items.versions import STATE_KINDS, refresh_item
+from pknd.storage.store.records.items.states import STATE_KINDS
+from pknd.storage.store.records.items.versions import refresh_item
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decode_stored, stored_from_row
 
 

@@ -104,7 +104,8 @@ def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> lis
         "  item.audience || hex(remark.author) IN (SELECT value FROM json_each(:named_readers))"
         "   AND remark.author NOT IN (SELECT author FROM person WHERE trust = 'blocked'),"
         "  remark.author IN (SELECT author FROM person WHERE trust = 'trusted'))"
-        " AND remark.audience = :circle AND remark.shown AND length(remark.block) <= :size"
+        " AND remark.audience = :circle AND remark.shown AND NOT remark.past"
+        " AND length(remark.block) <= :size"
         f" AND item.author = :me AND item.kind IN ({ITEM_KIND_LIST}, 'drop') AND item.item = remark.item"
         " AND item.audience IS NOT NULL"
         # Members of a named circle write into it themselves.

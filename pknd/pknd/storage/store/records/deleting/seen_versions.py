@@ -121,7 +121,8 @@ def is_unseen_remark(own_record: Record, retraction: Record) -> bool:
 
 def _dropped_ids(db: sqlite3.Connection, item: Cid, max_drops: int) -> list[Cid]:
     rows = db.execute(
-        "SELECT block FROM record WHERE item = ? AND +kind = ? AND understood ORDER BY time DESC LIMIT ?",
+        "SELECT block FROM record WHERE item = ? AND +kind = ? AND understood AND NOT is_bridge"
+        " ORDER BY time DESC LIMIT ?",
         (item, DROP, max_drops),
     )
     return [cid for (block,) in rows for cid in decode_stored(block).replaces]

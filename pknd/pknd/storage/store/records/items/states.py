@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 import sqlite3
+from dataclasses import replace
 
 import cbor2
 
 from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState, Position, TextMerge, TrashSetting
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decode_stored, stored_from_row
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    ITEM_KIND_LIST,
+    StoredRecord,
+    decode_stored,
+    stored_from_row,
+)
 
+STATE_KINDS = f"{ITEM_KIND_LIST}, 'drop', 'place'"
+"""SQL for the kinds of records that make an item's state."""
 _STATE_WITH_RECORD = "item_state CROSS JOIN record ON record.rowid = item_state.record"
 STATE_OF_ITEM = f"{_STATE_WITH_RECORD} WHERE item_state.item = ?"
 """SQL for an item's row in `item_state`, joined to the record that represents the item."""
@@ -44,6 +53,16 @@ def current_version(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
     """
     row = db.execute(f"SELECT {COLUMNS} FROM {STATE_OF_ITEM}", (item,)).fetchone()  # noqa: S608
     return stored if row is not None and (stored := stored_from_row(row)).record.is_item else None
+
+
+def state_records_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
+    """Read the records that make an item's state. Withheld records are returned with `understood` false."""
+    query = f"SELECT {COLUMNS}, understood FROM record WHERE item = ? AND kind IN ({STATE_KINDS})"  # noqa: S608
+    rows = ((stored_from_row(row[:-1]), row[-1]) for row in db.execute(query, (item,)))
+    return [
+        stored if has_effect else replace(stored, record=replace(stored.record, understood=False))
+        for stored, has_effect in rows
+    ]
 
 
 def encode_state(state: ItemState) -> bytes:

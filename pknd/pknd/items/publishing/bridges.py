@@ -1,0 +1,181 @@
+"""Writing of bridges: drops that delete nothing, and name what is past (SPEC, Pages, The past).
+
+A version names only its 16 nearest ancestors. Without a bridge, a reader who holds an older one would take it
+for current. The owner's bridges also tell later readers who owns the item, and which comments repeat a
+replaced line.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterable, Sequence
+from typing import cast
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.drops import KEPT_FIELD, in_drops
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.suggestions import DECISION_TEXTS
+from pkn_protocol.text.replaced_lines import ReplacedLines
+from pknd.base import log
+from pknd.base.errors import ComputerRemoved, DomainError
+from pknd.items.publishing.write_checks import UnsignedRecord, WriteChecks, sign_draft
+from pknd.items.versions.item_text import load_full_history, load_versions, read_merged_text
+from pknd.network.sync.service import Sync
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.items.states import owner_of, state_of
+from pknd.storage.store.records.sync import bridges, past
+from pknd.storage.store.settings import KEEPS_PAST
+from pknd.storage.store.social.people import devices_without_past
+
+_BATCH_ITEMS = 20
+_MAX_COMPARED_VERSIONS = 64
+_CATCH_UP_SECONDS = 30.0
+
+
+class BridgeWriter:
+    """Writer of the bridges that are due, within one transaction."""
+
+    def __init__(self, db: sqlite3.Connection, env: Environment, checks: WriteChecks) -> None:
+        self._db = db
+        self._env = env
+        self._checks = checks
+        self._me = env.keys.author
+
+    def after_edit(self, version: Record) -> None:
+        """Write what a new own version needs. Versions get a bridge at the first edit, then at every 16th."""
+        if version.item is None or not past.may_become_past(version):
+            return
+        if not may_write_bridges(self._db, self._env):
+            past.queue_for_bridges(self._db, version.item)
+            return
+        self._bridge_versions(version, bridges.lost_ancestors(self._db, version))
+        self.bridge_comments(version.item)
+
+    def catch_up(self, item: Cid) -> None:
+        """Write all that an item needs, also for edits by another device or before an upgrade."""
+        for version in past.present_versions(self._db, item):
+            if version.author == self._me and version.item and past.may_become_past(version):
+                ancestors = load_full_history(self._db, item).ancestors_of([version.id])
+                self._bridge_versions(version, sorted(ancestors.difference(version.replaces)))
+                self._checks.renew_words(version)
+        self.bridge_comments(item)
+
+    def bridge_comments(self, item: Cid) -> None:
+        """Make the comments on the user's item past that repeat a replaced line."""
+        db = self._db
+        if owner_of(db, item) != self._me or not (comments := bridges.present_comments(db, item)):
+            return
+        state = state_of(db, item)
+        heads = [head.record for head in load_versions(db, state.heads)]
+        if not heads or heads[0].item is None or not past.may_become_past(state):
+            return
+        bodies = {comment.id: cast(Comment, comment.body) for comment in comments}
+        earlier_ids = [cid for head in heads for cid in head.replaces]
+        earlier_ids += [cid for body in bodies.values() for cid in (body.about, *body.base)]
+        lines = self._read_replaced_lines(item, heads, earlier_ids)
+        if lines is None:
+            return
+        ids = {cid for cid, body in bodies.items() if lines.are_repeated_by(body)}
+        # "Accepted this change." says nothing without its suggestion.
+        decisions = {cid: body.about for cid, body in bodies.items() if body.text in DECISION_TEXTS.values()}
+        past_ids = ids | past.past_among(db, list(decisions.values()))
+        ids.update(cid for cid, suggestion in decisions.items() if suggestion in past_ids)
+        self._write(heads[0], sorted(ids), {})
+
+    def _read_replaced_lines(
+        self, item: Cid, heads: Sequence[Record], earlier_ids: Iterable[Cid]
+    ) -> ReplacedLines | None:
+        """Compare an item's present text with earlier versions. Return None if that text is missing."""
+        db = self._db
+        files = self._env.store.files
+        state = state_of(db, item)
+        if state.text_merge.awaited or state.text_merge.unmerged:
+            return None
+        if merged := read_merged_text(db, files, state.text_merge):
+            present_text = f"{merged.title}\n{merged.text}"
+        elif heads[0].kind in ("note", "page") and body_of(heads[0]).payload:
+            return None
+        else:
+            present_text = read_title_and_text(db, files, heads[0])
+        stored = (version.record for version in load_versions(db, list(dict.fromkeys(earlier_ids))))
+        earlier = [version for version in stored if version.is_item and version.item_id == item]
+        texts = (read_title_and_text(db, files, version) for version in earlier[:_MAX_COMPARED_VERSIONS])
+        return ReplacedLines(texts, present_text)
+
+    def _bridge_versions(self, version: Record, lost_ids: Sequence[Cid]) -> None:
+        """Name the ancestors that a version has no room for, and the first version if the user wrote it."""
+        item = version.item_id
+        ids = [cid for cid in lost_ids if cid != item]
+        # A drop that names the first version claims the item.
+        if item in (*lost_ids, *version.replaces) and owner_of(self._db, item) == self._me:
+            ids.append(item)
+        ids = bridges.unbridged_among(self._db, ids, self._me)
+        if ids and ids != [item]:
+            # Filling the bridge spares the next edits one.
+            oldest_first = (cid for cid in reversed(version.replaces) if cid != item)
+            ids += bridges.unbridged_among(self._db, oldest_first, self._me)[: -len(ids) % REPLACES]
+        self._write(version, ids, {"about": CidLink(version.id)})
+
+    def _write(self, version: Record, ids: Sequence[Cid], fields: dict[str, Value]) -> None:
+        extra = {**fields, KEPT_FIELD: True}
+        for chunk in in_drops(ids):
+            draft = UnsignedRecord(
+                DROP, version.audience, version.item, chunk, extra, version.expires, preconditions=()
+            )
+            self._checks.store(sign_draft(self._env, draft))
+
+
+def may_write_bridges(db: sqlite3.Connection, env: Environment) -> bool:
+    return not devices_without_past(db, env.keys.author, env.keys.device)
+
+
+def read_title_and_text(db: sqlite3.Connection, files: BlockFiles, version: Record) -> str:
+    """Read a version's title as the first line, and then its text, or else its excerpt."""
+    body = body_of(version)
+    text = read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+    return f"{body.title}\n{body.excerpt if text is None else text}"
+
+
+async def write_queued_bridges(
+    env: Environment, people: CurrentView, sync: Sync, announce: Callable[[Sequence[Record]], None]
+) -> None:
+    """Keep writing the bridges that no edit on this device has written, until the daemon stops."""
+
+    def is_due(db: sqlite3.Connection) -> bool:
+        return bridges.has_unbridged_items(db) and may_write_bridges(db, env)
+
+    def write_batch(db: sqlite3.Connection) -> list[Record]:
+        checks = WriteChecks(db, env, people.view)
+        writer = BridgeWriter(db, env, checks)
+        for item in bridges.take_unbridged_items(db, _BATCH_ITEMS) if is_due(db) else ():
+            try:
+                writer.catch_up(item)
+            except ComputerRemoved:
+                raise
+            except DomainError as error:
+                # One item whose readers are gone must not hold up the others.
+                log.event("bridge.not_written", LogLevel.WARNING, item=cid_text(item), error=error.code)
+        return checks.to_announce
+
+    wakeup = env.store.changes.wakeup(Topic.UNBRIDGED, Topic.OWN_STATE)
+    statement = KEEPS_PAST.of(env.keys.device)
+    if not await env.store.read(statement.exists):
+        # A backup has it too, so a restored home does not wait for the computer that wrote the backup.
+        await env.store.write(lambda db: statement.put(db, b""))
+    while True:
+        if await env.store.read(is_due):
+            # Another device's bridges may be among the records that are on their way.
+            await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
+        while await env.store.read(is_due):
+            await env.store.pause.wait()
+            announce(await env.store.write(write_batch))
+        await wakeup.wait()
