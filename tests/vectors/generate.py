@@ -373,6 +373,18 @@ def valid_records() -> list[tuple[str, Record]]:
                 }
             ),
         ),
+        (
+            "a bridge over the first version",
+            _raw(
+                {
+                    "kind": "drop",
+                    "item": CidLink(first.id),
+                    "replaces": [CidLink(first.id)],
+                    "about": CidLink(second.id),
+                    "kept": True,
+                }
+            ),
+        ),
     ]
 
 

@@ -49,8 +49,8 @@ def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) ->
     An item has two current versions after two people wrote at the same time; pkn merge combines them.
     Versions of a page by people outside your horizon of trust are hidden: trust the author to see them.
 
-    All readers of an item can read its old versions, until you drop them. That cannot be undone. The current
-    text, links, comments and other people's versions stay.
+    Old versions stay with your computers and with the readers who had them; in a team, all members get them.
+    Dropping them cannot be undone. The current text, links, comments and other people's versions stay.
     """
     if drop_old:
         _drop_old_versions(app, item, ask=not yes and can_ask())

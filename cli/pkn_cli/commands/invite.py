@@ -136,7 +136,7 @@ def new(
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
     _output_invitation(app, reply, message=message, file=file)
-    if claim_notice(app.home, "old-versions" if circle is None else "old-versions-team"):
+    if circle is not None and claim_notice(app.home, "old-versions-team"):
         app.note(old_versions_note())
     note_consents(app)
 

@@ -80,8 +80,7 @@ def join(
     INVITATION may be the whole message in quotes, its file, or - for standard input.
 
     Then you and the inviter trust each other: each can read what the other publishes to trusted people,
-    earlier items too, with their old versions unless you run pkn history ITEM --drop-old. You need not
-    compare fingerprints. Undo: pkn untrust.
+    earlier items too. You need not compare fingerprints. Undo: pkn untrust.
 
     A team's invitation makes you a member instead, and changes no trust. Undo: pkn team leave. If it is
     from a person who has continued your team, you are asked first. A former member waits for an admin.
@@ -173,7 +172,7 @@ def _print_new_friend(app: App, friend: Person, *, may_ask: bool) -> None:
         words = sanitized(friend.fingerprint)
         app.say_wrapped(f"You and {known_name(friend)} ({words}) trust each other now.")
     app.note(
-        "Each of you can read what the other publishes to trusted people, old versions too. "
+        "Each of you can read what the other publishes to trusted people. "
         f"To undo it: {typed('untrust {}', person_argument(friend.id, friend.petname))}"
     )
     ask_consents(app, may_ask=may_ask)

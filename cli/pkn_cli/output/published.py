@@ -29,13 +29,8 @@ def print_published(app: App, item: Published) -> None:
     parts = [sanitized(item.kind), *([size(item.size)] if item.size else []), _describe_readers(item)]
     # The item's own reference: that of a version changes with each edit.
     _print_outcome(app, item, item_ref(item.item), parts)
-    if (
-        item.item not in (None, "", item.id)
-        and item.audience != "private"
-        and item.kind != "comment"
-        and not item.unchanged
-    ):
-        drop_command = typed("history {} --drop-old", item_ref(item.item or item.id))
+    if item.in_circle and item.item != item.id and not item.unchanged:
+        drop_command = typed("history {} --drop-old", item_ref(item.item))
         app.note(f"its old versions stay readable; to drop them: {drop_command}")
 
 
@@ -87,5 +82,5 @@ def _describe_readers(item: Published | Remark) -> str:
 
 
 def old_versions_note() -> str:
-    """Return the warning that a person who gets access to items can also read their old versions."""
+    """Return the warning that a team's new member can also read the old versions of its pages."""
     return f"old versions of edited items are readable too; to drop them: {typed('history ITEM --drop-old')}"

@@ -299,7 +299,7 @@ class OwnFeeds:
             self._writer.normalise_audience(choice), detail.audience
         ):
             raise _no_such_feed_error()
-        if await self._store.read(lambda db: past_among(db, [parse_cid(detail.id)])):
+        if await self._env.store.read(lambda db: past_among(db, [parse_cid(detail.id)])):
             raise _no_such_feed_error()
         return await self._writer.items.payload(
             detail.id, timeout_s=_CONTENT_TIMEOUT_S, first=first, last=last

@@ -877,6 +877,7 @@ class Items:
             warnings=warnings,
             unchanged=unchanged,
             offered_teams=list_offered_teams(view) if is_new_for_trusted else (),
+            in_circle=audience in view.circles,
         )
 
 

@@ -57,7 +57,7 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
         assert bruno.pkn("show", offer)["text"] == "# Offer\n\nWe ask for ten euros.\n\n"
         assert anna.pkn("import", str(vault), "--to", "public", "--yes")["imported"] == 0
 
-        assert "old versions stay readable" in anna.run("edit", offer, "--tag", "money").stderr
+        assert "old versions stay readable" not in anna.run("edit", offer, "--tag", "money").stderr
         said = anna.pkn("comment", offer, "Agreed. %%qqsaid%%")
         settle()
         assert bruno.pkn("show", offer)["comments"]

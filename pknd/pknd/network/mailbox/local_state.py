@@ -28,6 +28,7 @@ from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.store.records.admission.removed_devices import removal_notice_ids, removed_devices
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.sync.deliveries import pending_deliveries
+from pknd.storage.store.records.sync.past import past_among
 from pknd.storage.store.social.circles import circle_choices, epoch_of, latest_grants
 from pknd.storage.store.social.disputes import removal_refusals
 from pknd.storage.store.social.people import devices_of
@@ -131,6 +132,8 @@ def read_parcel_state(
             incoming.update(records)
         elif writer == me and is_reader_set(circle) == for_sets:
             own_records = {cid: record for cid, record in records if record.is_own}
+            for cid in past_among(db, list(own_records)):
+                del own_records[cid]
             # A parcel may serve many sets. The newest grant of each has its earlier keys.
             newest_tags = tags[: 1 if for_sets else _MAX_KEYS_PER_PARCEL]
             grant_ids = tuple(grant.id for tag in newest_tags for grant in latest_grants(db, me, tag))

@@ -38,6 +38,7 @@ _QUERIES = (
     " WHERE item NOT NULL AND kind NOT IN ('drop', 'place')",
     "SELECT (SELECT id FROM record WHERE rowid = record), owner, circle, live, folder, position, title,"
     " filed, attached, trashed FROM item_state WHERE owner NOT NULL",
+    "SELECT id FROM record WHERE past AND kind <> 'sealed'",
 )
 
 

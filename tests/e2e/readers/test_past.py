@@ -1,0 +1,253 @@
+"""Outside teams a later reader gets only the present, by every path, and the writer keeps her history."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from pkn_protocol.records.model import Item
+from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.lookup import decode_stored
+from tests.support import recognition
+from tests.support.chain import link, without_leads
+from tests.support.harness import running
+from tests.support.helpers import awake, befriend_apart, id_of, join_as_readers, new_helper, second_computer
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.photos import photo
+from tests.support.sizes import sizes
+
+pytestmark = pytest.mark.slow
+
+JOIN_SECONDS = 30
+
+
+def held_words(reader: InsideNode, words: Iterable[str]) -> set[str]:
+    """Find those of `words` that are in a computer's decrypted records and texts."""
+    store = reader.inside.env.store
+
+    def read_all(db) -> bytes:
+        records = [decode_stored(block) for (block,) in db.execute("SELECT block FROM record")]
+        versions = (record for record in records if isinstance(record.body, Item))
+        texts = [read_text(db, store.files, version, max_bytes=1 << 20) or "" for version in versions]
+        return b"\n".join([*(record.block for record in records), *(text.encode() for text in texts)])
+
+    held = store.read_blocking(read_all)
+    return {word for word in words if word.encode() in held}
+
+
+def edit(writer: InsideNode, item: str, text: str, *more: str) -> None:
+    writer.pkn("edit", item, "-", *more, text=text)
+
+
+def comments(reader: InsideNode, item: str) -> set[str]:
+    return {comment["text"] for comment in reader.pkn("show", item)["comments"]}
+
+
+class History:
+    """Random edits of some pages, in which each line, title and comment has a word of its own."""
+
+    def __init__(self, writer: InsideNode, audience: str, seed: int) -> None:
+        self.writer = writer
+        self.random = Random(seed)
+        self.written: set[str] = set()
+        self.pages: dict[str, list[str]] = {}
+        self.comments: dict[str, str] = {}
+        for _ in range(2):
+            words = [self._word() for _ in range(4)]
+            self.pages[writer.publish(self._text(words), "--to", audience)] = words
+        for _ in range(45):
+            self._step()
+
+    @property
+    def present(self) -> set[str]:
+        return {word for words in self.pages.values() for word in words} | set(self.comments.values())
+
+    def _word(self) -> str:
+        word = "qq" + "".join(self.random.choices("bcdfghklmnprstvz", k=12))
+        self.written.add(word)
+        return word
+
+    def _text(self, words: list[str]) -> str:
+        return f"# Autoclave {words[0]}\n\n" + "\n\n".join(f"Mind the {word}." for word in words[1:]) + "\n"
+
+    def _step(self) -> None:
+        item = self.random.choices(list(self.pages), [4, 1])[0]
+        words = self.pages[item]
+        choice = self.random.random()
+        if choice < 0.1:
+            word = self._word()
+            self.comments[self.writer.pkn("comment", item, f"See {word}")["id"]] = word
+        elif choice < 0.25 and self.comments:
+            comment = self.random.choice(list(self.comments))
+            self.comments[comment] = self._word()
+            edit(self.writer, comment, f"See {self.comments[comment]}")
+        else:
+            words[self.random.randrange(len(words))] = self._word()
+            edit(self.writer, item, self._text(words))
+
+    def assert_only_present(self, reader: InsideNode) -> None:
+        for item in self.pages:
+            reader.run("show", f"{item}@1")
+            assert len(reader.pkn("show", item)["heads"]) == 1
+        assert held_words(reader, self.written) == self.present
+
+
+def by_sync(anna, bea, audience, seed, folder):
+    with running(anna, bea):
+        history = History(anna, audience, seed)
+        link(anna, bea)
+        settle()
+        history.assert_only_present(bea)
+
+
+def by_a_friend_who_had_it_all(anna, bea, audience, seed, folder):
+    carla = InsideNode("Carla", folder)
+    with running(carla, bea):
+        with running(anna):
+            link(anna, carla)
+            history = History(anna, audience, seed)
+            settle()
+        bea.pkn("trust", id_of(anna), "Anna", "--yes")
+        link(carla, bea)
+        settle()
+        history.assert_only_present(bea)
+
+
+def by_a_go_between(anna, bea, audience, seed, folder):
+    carla = InsideNode("Carla", folder)
+    with running(anna, carla, bea):
+        without_leads(carla)
+        link(anna, carla, bea)
+        history = History(anna, audience, seed)
+        settle()
+        assert len(bea.query("autoclave", "--timeout", "30")) == 2
+        history.assert_only_present(bea)
+
+
+def by_bundle(anna, bea, audience, seed, folder):
+    with running(anna, bea):
+        history = History(anna, audience, seed)
+        bea.trust(anna)
+        anna.pkn("export", "bundle", str(folder / "all.car"))
+        bea.pkn("import", str(folder / "all.car"), "--yes")
+        history.assert_only_present(bea)
+
+
+def by_parcel(anna, bea, audience, seed, folder):
+    with running(helper := new_helper(folder)):
+        with awake(anna):
+            history = History(anna, audience, seed)
+        join_as_readers(helper, anna, bea)
+        befriend_apart(anna, bea)
+        with awake(bea):
+            history.assert_only_present(bea)
+
+
+@sizes("seeds", [1], range(1, 9))
+@pytest.mark.parametrize(
+    ("path", "audience"),
+    [
+        (by_sync, "trusted"),
+        (by_sync, "public"),
+        (by_a_friend_who_had_it_all, "public"),
+        (by_a_go_between, "public"),
+        (by_bundle, "public"),
+        (by_parcel, "trusted"),
+    ],
+)
+def test_no_replaced_word_reaches_a_later_reader(tmp_path: Path, path, audience: str, seeds) -> None:
+    for seed in seeds:
+        folder = tmp_path / str(seed)
+        path(InsideNode("Anna", folder), InsideNode("Bea", folder), audience, seed, folder)
+
+
+def test_a_second_computer_gets_the_whole_history_and_passes_on_the_present(tmp_path: Path) -> None:
+    anna, bea = InsideNode("Anna", tmp_path), InsideNode("Bea", tmp_path)
+    with running(anna, bea):
+        history = History(anna, "trusted", 1)
+        link(anna, bea)
+        with awake(desk := second_computer(anna, tmp_path / "desk")):
+            desk.connect(bea)
+            settle()
+            assert held_words(desk, history.written) == history.written
+            history.assert_only_present(bea)
+
+
+@pytest.mark.parametrize("audience", ["trusted", "public"])
+def test_only_the_comments_that_repeat_a_replaced_line_stay_behind(tmp_path: Path, audience: str) -> None:
+    anna, bea, carl = (InsideNode(name, tmp_path) for name in ("Anna", "Bea", "Carl"))
+    text = "# Oven\n\nCarl is a zebrafish.\nHeat it.\n\n" + "Then wait a while.\n\n" * 8 + "Bake the bread.\n"
+    with running(anna, bea, carl):
+        link(anna, bea)
+        item = anna.publish(text, "--to", audience)
+        settle()
+        bea.pkn("comment", item, "Harsh.", "--quote", "a zebrafish")
+        bea.pkn("comment", item, "How hot?", "--quote", "Heat it")
+        bea.pkn("comment", item, "You wrote: Carl is a zebrafish. Why?")
+        bea.pkn("comment", item, "Which bread?", "--quote", "the bread")
+        bea.pkn("comment", item, "Thanks.")
+        edit(bea, item, text.replace("Heat it.", "Heat it well."), "--suggest")
+        settle()
+        edit(anna, item, text.replace("Carl is a zebrafish.\n", ""))
+        settle()
+        link(anna, carl)
+        link(bea, carl)
+        settle()
+        assert comments(carl, item) == {"Which bread?", "Thanks."}
+        assert not held_words(carl, ["zebrafish"])
+        assert len(comments(anna, item)) == len(comments(bea, item)) == 6
+
+
+def test_a_line_that_a_friend_takes_out_of_a_page_stays_behind(tmp_path: Path) -> None:
+    anna, bea, carl = (InsideNode(name, tmp_path) for name in ("Anna", "Bea", "Carl"))
+    with running(anna, bea, carl):
+        link(anna, bea)
+        item = anna.publish("# Oven\n\nCarl is a zebrafish.\nHeat it.\n", "--to", "public", "--kind", "page")
+        settle()
+        bea.pkn("edit", item, "--append", "Wait.")
+        settle(JOIN_SECONDS)
+        assert anna.pkn("show", item)["versions"] == 2
+        edit(bea, item, "# Oven\n\nHeat it.\n\nWait.\n")
+        settle(JOIN_SECONDS)
+        link(anna, carl)
+        settle()
+        assert carl.pkn("show", item)["text"] == "# Oven\n\nHeat it.\n\nWait.\n"
+        assert not held_words(carl, ["zebrafish"])
+
+
+def test_a_picture_stays_behind_until_a_present_version_shows_it_again(tmp_path: Path) -> None:
+    anna, bea = InsideNode("Anna", tmp_path), InsideNode("Bea", tmp_path)
+    (tmp_path / "notes").mkdir()
+    (tmp_path / "notes/zebrafish.png").write_bytes(photo("PNG"))
+    (tmp_path / "notes/trip.md").write_text("# Trip\n\n![](zebrafish.png)\n")
+    with running(anna, bea):
+        anna.pkn("import", str(tmp_path / "notes"), "--to", "trusted", "--yes")
+        item = anna.pkn("show", "Trip")["item"]
+        edit(anna, item, "# Trip\n\nNo picture.\n")
+        link(anna, bea)
+        settle()
+        assert not bea.query("zebrafish")
+        assert not held_words(bea, ["zebrafish"])
+        anna.pkn("edit", f"{item}@1")
+        settle(60)
+        assert bea.asked_of_disk("SELECT count(*) FROM record WHERE kind = 'file'") == [(1,)]
+
+
+def test_recognised_words_go_with_their_scan(tmp_path: Path) -> None:
+    anna, bea = InsideNode("Anna", tmp_path), InsideNode("Bea", tmp_path)
+    with running(anna, bea):
+        items = []
+        for word, size in (("zebrafish", 50), ("walrus", 60)):
+            (file := tmp_path / f"scan{size}.png").write_bytes(photo("PNG", size=(size, size)))
+            items.append(anna.pkn("publish", str(file), "--to", "trusted")["item"])
+            Background.current().run(recognition.recognise(anna.inside, items[-1], {1000: f"The {word}"}))
+        (tmp_path / "new.png").write_bytes(photo("PNG"))
+        anna.pkn("edit", items[0], str(tmp_path / "new.png"))
+        anna.pkn("edit", items[1], "--title", "Renamed")
+        link(anna, bea)
+        settle()
+        assert held_words(bea, ["zebrafish", "walrus"]) == {"walrus"}
+        assert bea.titles("walrus", "--local") == ["Renamed"]

@@ -1,0 +1,108 @@
+"""Release 0.14.0 obeys a bridge as a deletion: a friend with it syncs on, and an own computer loses nothing."""
+
+from __future__ import annotations
+
+import pytest
+
+from pkn_protocol.control.backups import RECOVERY_WORDS, RecoveryWordsRequest
+from pkn_protocol.sync import download
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.inside_node import InsideNode
+from tests.support.released import BRIDGE, ReleasedNode
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
+
+EDITS = 20
+
+
+def edit(writer, item, numbers):
+    for number in numbers:
+        writer.pkn("edit", item, "-", text=f"# Oven\n\nHeat it to {number}.\n")
+
+
+def await_text(node, item, words):
+    wait_for(f"{node.name} to read {words!r}", lambda: words in node.run("show", item).stdout)
+
+
+def count_drops(node):
+    return node.asked_of_disk("SELECT count(*) FROM record WHERE kind = 'drop'")[0][0]
+
+
+def waiting_alerts(node):
+    return [one["message"] for one in node.pkn("status")["alerts"] if one["code"] == "device-without-past"]
+
+
+@pytest.mark.parametrize("refusals", [download.MAX_REPLACED_REFUSALS, 1])
+def test_a_friend_with_0_14_stays_in_step(tmp_path, monkeypatch, refusals):
+    monkeypatch.setattr(download, "MAX_REPLACED_REFUSALS", refusals)
+    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, BRIDGE)
+    with running(anna):
+        item = anna.publish("# Oven\n\nHeat it.\n", "--to", "trusted")
+        with running(bruno):
+            trust_each_other(anna, bruno)
+            bruno.connect(anna)
+            for number in range(5):
+                edit(anna, item, [number])
+                await_text(bruno, item, f"to {number}.")
+        edit(anna, item, range(5, 5 + EDITS))
+        with running(bruno):
+            bruno.connect(anna)
+            await_text(bruno, item, f"to {4 + EDITS}.")
+            wait_for("one current version", lambda: len(bruno.pkn("show", item)["heads"]) == 1)
+            other = bruno.publish("# Oven\n\nHeat it.\n", "--to", "trusted")
+            for number in range(4):
+                edit(bruno, other, [number])
+                await_text(anna, other, f"to {number}.")
+            bruno.pkn("comment", item, "Thanks.")
+            await_text(anna, item, "Thanks.")
+            assert anna.online() == bruno.online() == 1
+        assert anna.pkn("show", item)["versions"] == 6 + EDITS
+
+
+def test_bridges_wait_until_her_other_computer_has_upgraded(tmp_path):
+    desk, old_laptop = Node("Anna", tmp_path), ReleasedNode("Laptop", tmp_path, BRIDGE)
+    with running(desk):
+        item = desk.publish("# Oven\n\nBea is a zebrafish.\n", "--to", "trusted")
+        words = str(desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])
+        invitation = desk.pkn("device", "invite", text=words)["invitation"]
+        try:
+            old_laptop.pkn("up", "--join", invitation, "--listen", "127.0.0.1:0", "--no-mdns")
+            await_text(old_laptop, item, "zebrafish")
+            edit(old_laptop, item, [0])
+            await_text(desk, item, "to 0.")
+            edit(desk, item, range(1, 4))
+            await_text(old_laptop, item, "to 3.")
+            assert "zebrafish" in old_laptop.run("show", f"{item}@1").stdout
+        finally:
+            old_laptop.run("down")
+        edit(desk, item, range(4, EDITS))
+        assert count_drops(desk) == 0
+        [name] = [device["name"] for device in desk.pkn("device", "list")["devices"] if not device["this"]]
+        [alert] = waiting_alerts(desk)
+        assert repr(name) in alert
+
+        with running(laptop := Node("Laptop", tmp_path), bea := Node("Bea", tmp_path)):
+            laptop.connect(desk)
+            wait_for("the bridges", lambda: count_drops(desk) and count_drops(laptop))
+            wait_for("the history", lambda: laptop.pkn("show", item)["versions"] == 1 + EDITS)
+            assert not waiting_alerts(desk)
+            trust_each_other(laptop, bea)
+            bea.connect(laptop)
+            await_text(bea, item, f"to {EDITS - 1}.")
+            assert bea.pkn("show", item)["versions"] == 1
+
+
+def test_the_upgrade_covers_the_items_of_0_14(tmp_path):
+    with running(old := ReleasedNode("Anna", tmp_path, BRIDGE)):
+        item = old.publish("# Oven\n\nBea is a zebrafish.\n", "--to", "trusted")
+        old.pkn("comment", item, "Too harsh?", "--quote", "zebrafish")
+        old.pkn("edit", old.pkn("comment", item, "A walrus.")["id"], "-", text="An otter.")
+        edit(old, item, range(2))
+    with running(anna := InsideNode("Anna", tmp_path), bea := InsideNode("Bea", tmp_path)):
+        wait_for("the bridges", lambda: count_drops(anna) == 2)
+        trust_each_other(anna, bea)
+        bea.connect(anna)
+        await_text(bea, item, "An otter.")
+        await_text(bea, item, "to 1.")
+        assert not bea.files_with(b"zebrafish") + bea.files_with(b"walrus")
+        assert "zebrafish" in anna.run("show", f"{item}@1").stdout
