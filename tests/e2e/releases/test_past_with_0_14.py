@@ -1,4 +1,4 @@
-"""Release 0.14.0 obeys a bridge as a deletion: a friend with it syncs on, and an own computer loses nothing."""
+"""Release 0.14.0 obeys a bridge as a deletion: a friend syncs on, and an own computer loses nothing."""
 
 from __future__ import annotations
 
