@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pkn_protocol.control.backups import RECOVERY_WORDS, RecoveryWordsRequest
+from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 from pkn_protocol.sync import download
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode

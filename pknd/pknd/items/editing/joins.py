@@ -74,7 +74,8 @@ class JoinPublisher:
         seen_change_count = -1
         items = list[Cid]()
         while True:
-            if not (self._find_readable_epochs() or await store.read(unjoined_items)):
+            has_unjoined_items = bool(await store.read(unjoined_items))
+            if not (has_unjoined_items or self._find_readable_epochs()):
                 await idle_wakeup.wait()
                 continue
             await store.pause.wait()

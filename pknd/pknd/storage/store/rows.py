@@ -57,9 +57,7 @@ def select_from_values(
     return selected
 
 
-def select_in(
-    db: sqlite3.Connection, statement: str, values: Sequence[object]
-) -> Iterator[tuple[object, ...]]:
+def select_in(db: sqlite3.Connection, statement: str, values: Sequence[object]) -> Iterator[tuple[Any, ...]]:
     """Append the list of `values` to a statement that ends in `IN`, run it in batches, and yield its rows."""
     for batch in slice_into_batches(values, MAX_SQL_VARIABLES):
         yield from db.execute(f"{statement} ({','.join('?' * len(batch))})", batch)
