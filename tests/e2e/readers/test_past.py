@@ -90,7 +90,7 @@ class History:
 
     def assert_only_present(self, reader: InsideNode) -> None:
         for item in self.pages:
-            reader.run("show", f"{item}@1")
+            reader.run("show", f"{item}@1", "--timeout", "1")
             assert len(reader.pkn("show", item)["heads"]) == 1
         assert held_words(reader, self.written) == self.present
 

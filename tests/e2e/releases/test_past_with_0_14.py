@@ -29,7 +29,7 @@ def count_drops(node):
 
 
 def waiting_alerts(node):
-    return [one["message"] for one in node.pkn("status")["alerts"] if one["code"] == "device-without-past"]
+    return [one["text"] for one in node.pkn("status")["alerts"] if one["code"] == "device-without-past"]
 
 
 @pytest.mark.parametrize("refusals", [download.MAX_REPLACED_REFUSALS, 1])

@@ -113,7 +113,7 @@ async def test_a_false_claim_hides_no_note_from_a_newcomer_or_a_new_machine(tmp_
             await befriend(ben, cy.daemon)
             about = "SELECT id FROM record WHERE item = ?"
             await settle()
-            assert [len(rows(one, about, item)) for one in (laptop, cy)] == [4, 4]
+            assert [len(rows(one, about, item)) for one in (laptop, cy)] == [5, 5]
             assert (await seen(laptop.daemon, first.id)).heads == (last.id,)
             assert last.id in (await seen(cy.daemon, first.id)).heads
             await cy.daemon.social.people.block(did_key(ben.social.people.view.me))
@@ -128,8 +128,10 @@ async def test_edits_are_current_after_each_change_of_kind(tmp_path: Path) -> No
         await holds(ben, note.id, versions=2)
         await ben.items.service.edit(f"{note.id}@1", EditRequest(restore=True, title="Again"))
         bens = await ben.items.service.edit(note.id, EditRequest(text="By Ben"))
-        await holds(ann, note.id, versions=4)
-        assert (await seen(ann, note.id)).heads == (await seen(ben, note.id)).heads == (bens.id,)
+        await holds(ann, note.id, versions=5)
+        restated = await seen(ann, note.id)
+        assert restated.text == "By Ben"
+        assert restated.heads == (await seen(ben, note.id)).heads == (restated.id,)
 
         closed = await ann.items.service.edit(note.id, EditRequest(kind=Kind.NOTE))
         await reaches(ben, closed)
