@@ -193,7 +193,8 @@ async def test_a_file_beside_another_is_named_and_discarded(
 async def test_a_text_without_its_base_is_taken_in_or_discarded(
     anna: Inside, browser: Browser, act: str
 ) -> None:
-    item = await published(anna, TEXT)
+    # A shared item's edits would be joined while their base is there.
+    item = await published(anna, TEXT, "private")
     older = await fork(anna.daemon, item, item, TEXT.replace("daily", "hourly"))
     await fork(anna.daemon, item, item, TEXT.replace("230", "240"))
     await lose_text(anna.daemon, item)
@@ -320,4 +321,7 @@ async def test_a_site_has_the_order_of_the_tree_and_the_merged_texts(anna: Insid
         await ben.social.people.trust(did_key(daemon.social.people.view.me), petname="Anna")
         _ = [step async for step in ben.import_export.work.import_paths(ImportRequest((str(bundle),)))]
         here, there = await seen(daemon, rye), await seen(ben, rye)
-        assert (there.text, there.title, there.folder) == (here.text, "Dark rye", "/bread")
+        # Their base is past, so a later reader gets conflicting wordings as two versions.
+        assert (there.heads, there.folder) == (here.heads, "/bread")
+        texts = [(await seen(ben, head)).text or "" for head in there.heads]
+        assert ["250" in text for text in texts] == [True, False]

@@ -144,8 +144,8 @@ def test_a_retraction_that_is_not_understood_takes_nothing_back(
     assert retraction_of(db, note.id) is None
     later = anna.note("Said again", time=NOW + 1, item=note.id, replaces=(note.id,))
     assert ingest(db, later, now=NOW).status is IngestStatus.ADDED
-    # It travels like any other.
-    assert sum(s.count for s in sums_at(db, anna.author, [b""], at=NOW + 1, floor=None).values()) == 4
+    # It travels like any other. The replaced version is past.
+    assert sum(s.count for s in sums_at(db, anna.author, [b""], at=NOW + 1, floor=None).values()) == 3
 
 
 def test_a_device_that_is_not_understood_joins_nothing(db: sqlite3.Connection, anna: Person) -> None:
