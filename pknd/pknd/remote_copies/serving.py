@@ -16,6 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pknd.items.versions.item_text import load_full_history, load_versions
 from pknd.storage.store.records.items.audience_changes import redirect_notice_of
+from pknd.storage.store.records.items.owners import DROPS
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.lookup import (
@@ -27,7 +28,7 @@ from pknd.storage.store.records.quotas.supplied import (
     copy_of,
     is_reserved,
 )
-from pknd.storage.store.records.sync.past import past_among
+from pknd.storage.store.records.sync.past import past_among, present_versions
 
 ITEM_STATUS_KINDS = ("retraction", "place")
 """The kinds of record that delete an item, or move it to the trash."""
@@ -67,11 +68,11 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
 def state_records(
     db: sqlite3.Connection, main_version: Record, authors: Collection[AuthorId]
 ) -> list[Record]:
-    """List the heads, comments and merge bases to send together with an item's `main_version`."""
+    """List the heads, claims, comments and merge bases to send together with an item's `main_version`."""
     state = _SendableState(db, main_version, authors)
     heads = state.heads()
     bases = state.merge_bases(heads)
-    return heads + state.comments() + bases
+    return heads + state.claims() + state.comments() + bases
 
 
 def author_blocks(db: sqlite3.Connection, author: AuthorId, *, with_profile: bool) -> list[bytes]:
@@ -117,9 +118,16 @@ class _SendableState:
         return self._load(state_of(self._db, self._item).heads)[:_MAX_HEADS]
 
     def merge_bases(self, heads: list[Record]) -> list[Record]:
-        """List the versions that the receiver needs to merge `heads`, and a page's first version."""
+        """List the versions that the receiver needs to merge `heads`, and a page's newest by its owner.
+
+        Past versions are left out.
+        """
         head_ids = [head.id for head in heads]
-        bases = [first for first in self._load([self._item]) if first.kind == "page"]
+        owner = state_of(self._db, self._item).owner
+        pages = (version for version in present_versions(self._db, self._item) if version.kind == "page")
+        bases = self._load(
+            [page.id for page in pages if page.author == owner and page.id not in head_ids][:1]
+        )
         if len(heads) > 1:
             history = load_full_history(self._db, self._item)
             common_ancestors = history.common_ancestors([[cid] for cid in head_ids])
@@ -130,6 +138,15 @@ class _SendableState:
         # If the versions between were missing, the receiver would take an old version for a head.
         ancestors = VersionHistory(heads + bases).ancestors_of(head_ids)
         return [base for base in bases if base.id in ancestors]
+
+    def claims(self) -> list[Record]:
+        """List the bridge that names the item's owner, in place of a first version that is past."""
+        rows = self._db.execute(
+            f"SELECT block FROM {DROPS} AND old = ?1 AND +item = ?1 AND +author = ?2"  # noqa: S608
+            " AND is_bridge AND +wire AND +scope = x'' ORDER BY time LIMIT 1",
+            (self._item, state_of(self._db, self._item).owner),
+        )
+        return [bridge for (block,) in rows if self._is_sendable(bridge := decode_stored(block))]
 
     def comments(self) -> list[Record]:
         """List the comments that fit into a reply: those with a verdict first, and then the newest."""
@@ -149,10 +166,10 @@ class _SendableState:
 
     def _load(self, ids: Collection[Cid]) -> list[Record]:
         """Load those of the records `ids` that may be sent."""
-        copy = self._copy
         past_ids = past_among(self._db, list(ids))
         versions = load_versions(self._db, [cid for cid in ids if cid not in past_ids])
         public = (version.record for version in versions if version.shown and not version.scope)
-        return [
-            record for record in public if record.author in self._authors or (copy and copy.covers(record))
-        ]
+        return [record for record in public if self._is_sendable(record)]
+
+    def _is_sendable(self, record: Record) -> bool:
+        return record.author in self._authors or bool(self._copy and self._copy.covers(record))

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.drops import is_bridge
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.leads import MAX_LEADS_BYTES
@@ -176,7 +177,7 @@ def store_copies(
     now: int,
 ) -> None:
     """Store a supplier's records of an item, and of the items that it links."""
-    other_records = [record for record in records if not record.is_item and record.kind != "comment"]
+    other_records = [record for record in records if not (record.is_item or _is_side_record(record))]
     store_stranger_records(db, other_records, view, now)
     for item_id in dict.fromkeys(record.item_id for record in records if record.is_item):
         is_requested = item_id == item
@@ -306,6 +307,10 @@ class _CopyUpdate:
             supplied_before = _supplied_non_neighbour_records(db, self._item, view)
             obsolete += [stored for stored in supplied_before if stored.record.id not in self._supplied_ids]
         obsolete = [stored for stored in obsolete if not is_synced_from_lead(db, stored.record, view.leads)]
+        # No supplier sends the past again, which the user's own edit needs as its merge base.
+        own_heads = (old.record for old in self._old_versions if old.head and old.record.author == view.me)
+        base_ids = {cid for head in own_heads for cid in head.replaces}
+        obsolete = [stored for stored in obsolete if stored.record.id not in base_ids]
         # Erasure reads the whole database and renews the backups, which is too much for each edit.
         remove_records(db, [stored.rowid for stored in obsolete if stored.rowid in replaced_rowids])
         _erase_records(db, [stored for stored in obsolete if stored.rowid not in replaced_rowids])
@@ -344,7 +349,7 @@ def _is_accepted(record: Record, known_version: Record | None, source: CopySourc
     """Tell whether a supplied record of the requested item counts as part of its state."""
     is_version_or_status = record.is_item or record.kind in ITEM_STATUS_KINDS
     if not is_version_or_status:
-        return record.kind == "comment" and source.has_full_state
+        return _is_side_record(record) and source.has_full_state
     if known_version is None:
         return source.is_trusted
     accepts_any_author = source.is_trusted and known_version.kind == "page"
@@ -372,12 +377,16 @@ def _select_linked_records(
 
 
 def _select_item_state(records: Sequence[Record], item: Cid) -> list[Record]:
-    """Select an item's versions from `records`, followed by its comments. Return [] if it has no version."""
+    """Select an item's versions from `records`, and then its side records. Without a version, []."""
     versions = [record for record in records if record.is_item and record.item_id == item]
     if not versions:
         return []
-    comments = [record for record in records if record.kind == "comment" and record.item == item]
-    return versions + comments
+    return versions + [record for record in records if _is_side_record(record) and record.item == item]
+
+
+def _is_side_record(record: Record) -> bool:
+    """Tell whether a record comes and goes with a full state: a comment, or the owner's bridge."""
+    return record.kind == "comment" or is_bridge(record)
 
 
 def _pack_untrusted_record_ids(records: Sequence[Record], view: PeopleView) -> bytes:

@@ -251,3 +251,19 @@ def test_recognised_words_go_with_their_scan(tmp_path: Path) -> None:
         settle()
         assert held_words(bea, ["zebrafish", "walrus"]) == {"walrus"}
         assert bea.titles("walrus", "--local") == ["Renamed"]
+
+
+def test_the_owners_deletion_reaches_a_later_reader_of_a_friends_version(tmp_path: Path) -> None:
+    anna, bea, carl = (InsideNode(name, tmp_path) for name in ("Anna", "Bea", "Carl"))
+    with running(anna, bea, carl):
+        link(anna, bea)
+        item = anna.publish("# Oven\n\nHeat it.\n", "--to", "public", "--kind", "page")
+        for writer in anna, bea:
+            writer.pkn("edit", item, "--append", f"{writer.name} was here.")
+            settle()
+        link(anna, carl, bea)
+        settle()
+        assert "Bea was here." in carl.pkn("show", item)["text"]
+        anna.pkn("retract", item, "--yes")
+        settle()
+        assert not held_words(carl, ["was here"])

@@ -65,6 +65,7 @@ from pknd.storage.store.contents.blocks import (
     MAX_IN_ROW_BYTES,
 )
 from pknd.storage.store.records.items.other_writers import OtherWriters
+from pknd.storage.store.records.items.states import state_of
 
 
 @dataclass
@@ -167,7 +168,7 @@ class Publisher:
         if reveals_hidden or cleaning_draft is not draft:
             draft = replace(cleaning_draft, uses_legacy_hiding=reveals_hidden or draft.uses_legacy_hiding)
             [analysis] = self._analyse([draft])
-        draft = self._with_other_writers(draft)
+        draft = self._with_attached_mark(self._with_other_writers(draft))
         content, hidden_comments = draft.split_hidden()
         self.sharing.check_version(draft, content)
         plan = self._plan_payload(draft, content)
@@ -234,6 +235,15 @@ class Publisher:
         writers = self._env.store.read_blocking(lambda db: find_other_writers(db, sources, self.people.me))
         writers |= OtherWriters(has_assistant=is_prepared, has_unknown=has_mail)
         return replace(draft, other_writers=writers | (draft.other_writers or OtherWriters()))
+
+    def _with_attached_mark(self, draft: UnsignedVersion) -> UnsignedVersion:
+        """Repeat in a file's later version that it is attached, since the first becomes past. Blocking."""
+        item = draft.item
+        is_shared_file = draft.parsed.kind is Kind.FILE and draft.audience != PRIVATE
+        if item is None or not is_shared_file or name_in(draft.audience) or draft.is_move_notice:
+            return draft
+        is_attached = self._env.store.read_blocking(lambda db: state_of(db, item).is_attached)
+        return replace(draft, is_attached=True) if is_attached else draft
 
     def _would_reveal_hidden(self, draft: UnsignedVersion) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""

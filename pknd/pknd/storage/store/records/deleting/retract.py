@@ -27,6 +27,7 @@ from pknd.storage.store.records.discussion.remarks import find_remark_versions
 from pknd.storage.store.records.items.hidden_comments import hidden_records_of_rows
 from pknd.storage.store.records.items.owners import proven_owner
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.items.versions import refresh_stale_items
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import OWNER
@@ -98,7 +99,10 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
         remember_erased_records(
             db, retraction, [row[0] for row in rows + find_remark_versions(db, item, retraction.author)]
         )
-    return _delete_retracted(db, item, retraction.author, retraction.id, is_owner=is_owner)
+    # A later reader outside teams knows the owner only by a claim. It may be false, so it forbids nothing.
+    is_believed = (state.owner, state.audience) == (retraction.author, retraction.audience)
+    deletes_all = is_owner or (is_believed and OWNER.get(db) not in writers_of(db, item))
+    return _delete_retracted(db, item, retraction.author, retraction.id, is_owner=deletes_all)
 
 
 def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
