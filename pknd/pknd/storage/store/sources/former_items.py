@@ -24,7 +24,7 @@ def remember_former_items(db: sqlite3.Connection, files: Sequence[tuple[Path, Ci
     rows = select_in(
         db, "SELECT path, item FROM source WHERE path IN", [encoded_path for encoded_path, _ in items]
     )
-    item_by_path: dict[object, object] = dict(rows)  # type: ignore[arg-type]
+    item_by_path: dict[object, object] = dict(rows)
     for encoded_path, item in items:
         old_item = item_by_path.get(encoded_path)
         if isinstance(old_item, bytes) and old_item != item:
