@@ -41,6 +41,8 @@ TURN_SECONDS = 5.0
 
 The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
 """
+_QUIET_SECONDS = 4.0
+"""Further delay outside teams, so that a run of edits gets one join, and a merge by hand comes first."""
 _DEBOUNCE_SECONDS = 0.5
 _SYNC_CATCH_UP_TIMEOUT_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
@@ -128,7 +130,8 @@ class JoinPublisher:
                 continue
             heads = state.text_merge.merged
             now = self._env.monotonic()
-            deadline = self._publish_time_by_heads.get(heads, now + queue_position * TURN_SECONDS)
+            delay = queue_position * TURN_SECONDS + (0 if state.circle else _QUIET_SECONDS)
+            deadline = self._publish_time_by_heads.get(heads, now + delay)
             if deadline > now:
                 deadlines[heads] = deadline
             elif not await self._publish_merged_text(state):

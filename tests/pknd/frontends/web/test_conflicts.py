@@ -193,8 +193,7 @@ async def test_a_file_beside_another_is_named_and_discarded(
 async def test_a_text_without_its_base_is_taken_in_or_discarded(
     anna: Inside, browser: Browser, act: str
 ) -> None:
-    # A shared item's edits would be joined while their base is there.
-    item = await published(anna, TEXT, "private")
+    item = await published(anna, TEXT)
     older = await fork(anna.daemon, item, item, TEXT.replace("daily", "hourly"))
     await fork(anna.daemon, item, item, TEXT.replace("230", "240"))
     await lose_text(anna.daemon, item)

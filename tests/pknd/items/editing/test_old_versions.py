@@ -128,10 +128,8 @@ async def test_edits_are_current_after_each_change_of_kind(tmp_path: Path) -> No
         await holds(ben, note.id, versions=2)
         await ben.items.service.edit(f"{note.id}@1", EditRequest(restore=True, title="Again"))
         bens = await ben.items.service.edit(note.id, EditRequest(text="By Ben"))
-        await holds(ann, note.id, versions=5)
-        restated = await seen(ann, note.id)
-        assert restated.text == "By Ben"
-        assert restated.heads == (await seen(ben, note.id)).heads == (restated.id,)
+        await holds(ann, note.id, versions=4)
+        assert (await seen(ann, note.id)).heads == (await seen(ben, note.id)).heads == (bens.id,)
 
         closed = await ann.items.service.edit(note.id, EditRequest(kind=Kind.NOTE))
         await reaches(ben, closed)
