@@ -59,6 +59,22 @@ def test_a_friend_with_0_14_stays_in_step(tmp_path, monkeypatch, refusals):
         assert anna.pkn("show", item)["versions"] == 6 + EDITS
 
 
+@pytest.mark.parametrize("audience", ["trusted", "public"])
+def test_a_later_reader_of_a_writer_with_0_14_gets_comments_and_knows_the_owner(tmp_path, audience):
+    bruno = ReleasedNode("Bruno", tmp_path, BRIDGE)
+    with running(bruno, anna := InsideNode("Anna", tmp_path), carl := InsideNode("Carl", tmp_path)):
+        item = bruno.publish("# Oven\n\nHeat it.\n", "--to", audience)
+        edit(bruno, item, range(2))
+        for reader in anna, carl:
+            trust_each_other(reader, bruno)
+            reader.connect(bruno)
+            await_text(reader, item, "to 1.")
+        bruno.pkn("vouch", anna.id)
+        anna.pkn("comment", item, "Thanks.")
+        await_text(carl, item, "Thanks.")
+        assert carl.asked_of_disk("SELECT owner NOT NULL FROM item_state") == [(1,)]
+
+
 def test_bridges_wait_until_her_other_computer_has_upgraded(tmp_path):
     desk, old_laptop = Node("Anna", tmp_path), ReleasedNode("Laptop", tmp_path, BRIDGE)
     with running(desk):

@@ -103,8 +103,8 @@ class Devices:
     def _past_alerts(self, db: sqlite3.Connection, devices: Sequence[OwnDevice]) -> list[Alert]:
         """Name the computers for which the bridges of the user's edited items wait."""
         text = (
-            "your computer {!r} has not upgraded; until it does, new readers can get your old versions from"
-            " it, and get comments that repeat replaced lines, but may lack other comments on edited items"
+            "your computer {!r} has not upgraded; until it does, it lacks some of your history, and new"
+            " readers can get old versions from it, and comments that repeat replaced lines"
         )
         if not has_unbridged_items(db):
             return []

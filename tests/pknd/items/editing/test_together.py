@@ -23,6 +23,7 @@ from tests.support.authoring import TEXT, finds, friends, has_states, reaches, r
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, befriend, have_same_state, join, meet
+from tests.support.settling import settle
 from tests.support.titles import listed_titles
 
 pytestmark = pytest.mark.slow
@@ -44,8 +45,9 @@ async def test_edits_at_once_read_as_one_text_and_the_next_edit_has_both(tmp_pat
         await items.edit(page.id, EditRequest(text=WEEKLY + "%%mine%%", base=page.id))
         for one in (ann, ben):
             await reads(one, page.id, BOTH)
+        await settle(seconds=30)  # The owner joins the two edits.
         shown = await seen(ben, page.id)
-        assert (shown.shown, shown.versions, shown.tags) == (shown.heads, 3, ("oven",))
+        assert (shown.shown, shown.versions, shown.tags) == (shown.heads, 4, ("oven",))
         content = await ben.items.service.payload(page.id, timeout_s=5)
         assert [chunk async for chunk in content.chunks] == [BOTH.encode()]
         assert (await seen(ben, f"{page.id}@2")).text == HOT
