@@ -72,8 +72,9 @@ def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: P
 
         # Ben takes back his part; the page is Ann's, and stays.
         assert ben.pkn("retract", item, "--yes")["versions"] == 1
-        settle()
-        assert len(ann.pkn("history", item)["versions"]) == 4
+        settle(30)
+        # Ann has restated the merged text, since her own version had lines that the others replaced.
+        assert len(ann.pkn("history", item)["versions"]) == 5
         assert text(ann, item) == expected
 
 
