@@ -133,10 +133,13 @@ def _claimed_owners_outside_circle(
     claims = {drop.record.author for drop in drops if drop.record.item in drop.record.replaces}
     if any(context.is_near(version.author) for version in versions):
         claims = set(filter(context.is_near, claims))
-    if not drops and all(version.audience not in (None, "private") for version in versions):
+    if context.me in claims:
+        return {context.me}
+    if all(version.audience not in (None, "private") for version in versions):
         # Only its owner writes a sealed item's versions, and her bridge may wait for an upgrade.
-        claims = {version.author for version in versions if version.understood}
-    return {author for author in claims if author == context.me} or claims
+        writers = {version.author for version in versions if version.understood}
+        return (claims & writers or claims) if drops else writers
+    return claims
 
 
 def _is_circle(audience: str | None) -> bool:

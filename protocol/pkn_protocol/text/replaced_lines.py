@@ -36,14 +36,12 @@ class ReplacedLines:
         if not self._lines:
             return False
         written_lines = comment.text.splitlines()
-        copied = [line for line in written_lines if line.startswith(">")]
-        if comment.quote:
-            copied.append(comment.quote.before + comment.quote.exact + comment.quote.after)
         if comment.patch and (patch := unpack_patch(comment.patch)):
-            diff_lines = patch.diff.splitlines()
-            copied += [line for line in diff_lines if line.startswith((" ", "-"))]
-            written_lines += [*diff_lines, patch.title or ""]
-        return self._has_whole_line(written_lines) or any(map(self._has_lost_piece, map(_letters, copied)))
+            written_lines += [*patch.diff.splitlines(), patch.title or ""]
+        return self._has_whole_line(written_lines) or any(
+            piece in self._replaced_letters and piece not in self._present_letters
+            for piece in _copied_pieces(comment)
+        )
 
     def _has_whole_line(self, written_lines: Iterable[str]) -> bool:
         lines = [_letters(line) for line in written_lines]
@@ -52,13 +50,27 @@ class ReplacedLines:
             line in text for line in self._lines if len(line) >= _MIN_EMBEDDED_LETTERS
         )
 
-    def _has_lost_piece(self, passage: str) -> bool:
-        pieces = {
-            passage[start : start + size]
-            for size in _PIECE_SIZES
-            for start in range(max(len(passage) - size, 0) + 1)
-        }
-        return any(piece in self._replaced_letters and piece not in self._present_letters for piece in pieces)
+
+def copies_absent_words(comment: Comment, present_text: str) -> bool:
+    """Tell whether a comment has copied words that the present text lacks. No earlier text is needed."""
+    pieces = _copied_pieces(comment)
+    present_letters = _letters(present_text) if pieces else ""
+    return any(piece not in present_letters for piece in pieces)
+
+
+def _copied_pieces(comment: Comment) -> set[str]:
+    """Cut a comment's quote, its lines after `>`, and the old lines of its patch into overlapping pieces."""
+    passages = [line for line in comment.text.splitlines() if line.startswith(">")]
+    if comment.quote:
+        passages.append(comment.quote.before + comment.quote.exact + comment.quote.after)
+    if comment.patch and (patch := unpack_patch(comment.patch)):
+        passages += [line for line in patch.diff.splitlines() if line.startswith((" ", "-"))]
+    return {
+        passage[start : start + size]
+        for passage in map(_letters, passages)
+        for size in _PIECE_SIZES
+        for start in range(max(len(passage) - size, 0) + 1)
+    }
 
 
 def _letters(text: str) -> str:

@@ -3,19 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from random import Random
 
 import pytest
 
-from pkn_protocol.records.model import Item
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.records.drops import is_bridge
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import Item, Unknown
+from pknd.network.sync.intake import Intake
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.lookup import decode_stored
-from tests.support import recognition
+from pknd.storage.store.records.lookup import decode_stored, get_record
+from tests.protocol.pages.members import CIRCLE
+from tests.support import recognition, settling
+from tests.support.authoring import friends, reaches, seen
 from tests.support.chain import link, without_leads
+from tests.support.forging import write_record
 from tests.support.harness import running
 from tests.support.helpers import awake, befriend_apart, id_of, join_as_readers, new_helper, second_computer
 from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.people import NOW, Person
 from tests.support.photos import photo
 from tests.support.sizes import sizes
 
@@ -267,3 +278,97 @@ def test_the_owners_deletion_reaches_a_later_reader_of_a_friends_version(tmp_pat
         anna.pkn("retract", item, "--yes")
         settle()
         assert not held_words(carl, ["was here"])
+
+
+def test_a_friends_picture_outlasts_the_owners_restating(tmp_path: Path) -> None:
+    anna, bea, carl = (InsideNode(name, tmp_path) for name in ("Anna", "Bea", "Carl"))
+    (tmp_path / "walrus.png").write_bytes(photo("PNG"))
+    with running(anna, bea, carl):
+        link(anna, bea)
+        item = anna.publish("# Oven\n\nHeat it.\n", "--to", "public", "--kind", "page")
+        settle()
+        edit(bea, item, "# Oven\n\nLight it.\n")
+        bea.pkn("attach", item, str(tmp_path / "walrus.png"))
+        settle(JOIN_SECONDS)
+        assert anna.pkn("history", item)["versions"][0]["author"] == anna.id
+        link(anna, carl, bea)
+        settle()
+        assert carl.asked_of_disk("SELECT count(*) FROM record WHERE kind = 'file'") == [(1,)]
+
+
+def test_a_late_comment_tells_its_writer_nothing_about_replaced_words(tmp_path: Path) -> None:
+    anna, bea, carl = (InsideNode(name, tmp_path) for name in ("Anna", "Bea", "Carl"))
+    with running(anna):
+        item = anna.publish("# Oven\n\nBea is a zebrafish.\nHeat it.\n", "--to", "trusted")
+        with running(carl):
+            link(anna, carl)
+            settle()
+        edit(anna, item, "# Oven\n\nHeat it.\n")
+        with running(bea):
+            link(anna, bea)
+            settle()
+            for guess in "> zebr", "> walr":
+                bea.pkn("comment", item, guess)
+            settle()
+            anna.pkn("edit", item, "--append", "Wait.")
+            settle()
+            assert not anna.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment' AND past")
+    with running(carl):
+        carl.pkn("comment", item, "Harsh.", "--quote", "a zebrafish")
+        with running(anna, bea):
+            for reader in carl, bea:
+                reader.connect(anna)
+            settle()
+            assert "Harsh." in comments(anna, item)
+            assert not held_words(bea, ["zebrafish"])
+
+
+def test_old_versions_without_bridges_leave_one_head_in_any_batches(tmp_path: Path) -> None:
+    """A writer with 0.14.0 offers all her versions, the newest first."""
+    with running(bea := InsideNode("Bea", tmp_path)):
+        old_writer = Person("Bruno")
+        versions = [old_writer.note("Step 0")]
+        for number in range(1, 40):
+            replaces = tuple(version.id for version in versions[:-17:-1])
+            versions.append(
+                old_writer.note(f"Step {number}", time=NOW + number, item=versions[0].id, replaces=replaces)
+            )
+        env = bea.inside.env
+        intake = Intake(env, epochs=dict, near=frozenset, quota=lambda _: None)
+
+        async def offer(records) -> None:
+            batch = await intake.check([one.block for one in records], lambda _: True, lambda *_: True)
+            await intake.store(batch, refuses_past=True)
+
+        for records in [old_writer.device_record()], versions[23:], versions[10:23], versions[:10]:
+            Background.current().run(offer(records))
+        intake.close()
+        assert bea.asked_of_disk("SELECT id FROM record WHERE head") == [(versions[-1].id,)]
+
+
+@pytest.mark.parametrize("is_changed", [False, True])
+async def test_the_owner_restates_no_version_that_changes_more_than_the_text(
+    tmp_path: Path, is_changed
+) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        request = PublishRequest(text="# Oven\n\nHeat it.\n", audience="public", kind=Kind.PAGE)
+        page = await ann.items.service.publish(request)
+        await reaches(ben, page)
+        edited = await ben.items.service.edit(page.id, EditRequest(text="# Oven\n\nLight it.\n"))
+        await reaches(ann, edited)
+        version = await ben.env.store.read(lambda db: get_record(db, parse_cid(edited.id)))
+        body = replace(version.record.body, derived_from=version.record.id if is_changed else None)
+        await write_record(
+            ben, "page", body, item=parse_cid(page.id), replaces=(version.record.id, parse_cid(page.id))
+        )
+        await settling.settle(seconds=JOIN_SECONDS)
+        assert (await seen(ann, page.id)).versions == (3 if is_changed else 4)
+
+
+def test_a_drop_in_a_team_is_no_bridge() -> None:
+    writer = Person("Ben")
+    first = writer.note("Rota")
+    drop = partial(
+        writer.record, "drop", Unknown(), item=first.id, replaces=(first.id,), extra={"kept": True}
+    )
+    assert is_bridge(drop()) and not is_bridge(drop(audience=CIRCLE))

@@ -14,8 +14,10 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import versions_in_plan
 from pkn_protocol.text.replaced_lines import find_replaced_lines
 from pknd.base import log
@@ -61,6 +63,8 @@ class JoinPublisher:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
+        self._settled_heads: dict[Cid, tuple[Cid, ...]] = {}
+        """For items outside teams, the heads whose texts were found to need no join."""
         self._publish_time_by_heads: dict[tuple[Cid, ...], float] = {}
         """For each set of concurrent versions, the time at which this device publishes their merge.
 
@@ -180,6 +184,8 @@ class JoinPublisher:
 
     def _queue_position_outside_teams(self, db: sqlite3.Connection, state: ItemState) -> int | None:
         """Like `_queue_position`. The user signs only her own words, and those of people whom she trusts."""
+        if self._settled_heads.get(state.item) == state.heads:
+            return None
         keys = self._env.keys
         people = self._publisher.people
         files = self._env.store.files
@@ -197,6 +203,8 @@ class JoinPublisher:
         is_owner = state.owner == keys.author
         if not (is_owner or keys.author in authors) or not set(authors) <= {keys.author, *people.trusted}:
             return None
+        if any(_copied_fields(head) != _copied_fields(own_version) for head in heads):
+            return None
         merged = read_merged_text(db, files, state.text_merge)
         if merged is None:
             return None
@@ -209,6 +217,7 @@ class JoinPublisher:
             len({read_title_and_text(db, files, head) for head in heads}) > 1 and not merged.conflicts
         )
         if not (has_replaced_lines or needs_base):
+            self._settled_heads[state.item] = state.heads
             return None
         turn = 0 if is_owner else 1 + authors.index(keys.author)
         return turn + (0 if own_version.by == keys.device else 1 + len(authors))
@@ -227,6 +236,12 @@ class JoinPublisher:
             log.event("join.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code)
             return False
         return True
+
+
+def _copied_fields(version: Record) -> tuple[object, ...]:
+    """Return what a join takes over beside the text, and what a friend's edit must therefore not change."""
+    body = body_of(version)
+    return version.audience, version.expires, body.feed, body.annex, body.derived_from, body.speaker
 
 
 def _awaits_text(db: sqlite3.Connection, states: Sequence[ItemState]) -> bool:

@@ -8,11 +8,14 @@ replaced line.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterable, Sequence
+from bisect import bisect
+from collections.abc import Callable, Sequence
+from functools import cache
 from typing import cast
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.drops import KEPT_FIELD, in_drops
 from pkn_protocol.records.drops import KIND as DROP
@@ -20,7 +23,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import DECISION_TEXTS
-from pkn_protocol.text.replaced_lines import ReplacedLines
+from pkn_protocol.text.replaced_lines import ReplacedLines, copies_absent_words
 from pknd.base import log
 from pknd.base.errors import ComputerRemoved, DomainError
 from pknd.items.publishing.write_checks import UnsignedRecord, WriteChecks, sign_draft
@@ -32,6 +35,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import owner_of, state_of
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.sync import bridges, past
 from pknd.storage.store.settings import KEEPS_PAST
 from pknd.storage.store.social.people import devices_without_past
@@ -75,41 +79,66 @@ class BridgeWriter:
         if owner_of(db, item) != self._me or not (comments := bridges.present_comments(db, item)):
             return
         state = state_of(db, item)
-        heads = [head.record for head in load_versions(db, state.heads)]
-        if not heads or heads[0].item is None or not past.may_become_past(state):
+        heads = load_versions(db, state.heads)
+        if not heads or heads[0].record.item is None or not past.may_become_past(state):
             return
-        bodies = {comment.id: cast(Comment, comment.body) for comment in comments}
-        earlier_ids = [cid for head in heads for cid in head.replaces]
-        earlier_ids += [cid for body in bodies.values() for cid in (body.about, *body.base)]
-        lines = self._read_replaced_lines(item, heads, earlier_ids)
-        if lines is None:
+        present_text = self._read_present_text(state, heads[0].record)
+        if present_text is None:
             return
-        ids = {cid for cid, body in bodies.items() if lines.are_repeated_by(body)}
+        ids = self._find_repeating_comments(comments, heads, present_text)
         # "Accepted this change." says nothing without its suggestion.
+        bodies = {comment.record.id: cast(Comment, comment.record.body) for comment in comments}
         decisions = {cid: body.about for cid, body in bodies.items() if body.text in DECISION_TEXTS.values()}
         past_ids = ids | past.past_among(db, list(decisions.values()))
         ids.update(cid for cid, suggestion in decisions.items() if suggestion in past_ids)
-        self._write(heads[0], sorted(ids), {})
+        if ids:
+            own_versions = (old for old in past.present_versions(db, item) if old.author == self._me)
+            if own_version := next(own_versions, None):
+                self._write(own_version, sorted(ids), {})
 
-    def _read_replaced_lines(
-        self, item: Cid, heads: Sequence[Record], earlier_ids: Iterable[Cid]
-    ) -> ReplacedLines | None:
-        """Compare an item's present text with earlier versions. Return None if that text is missing."""
-        db = self._db
+    def _read_present_text(self, state: ItemState, head: Record) -> str | None:
+        """Read an item's title and text as readers see them. Return None if a text is missing."""
         files = self._env.store.files
-        state = state_of(db, item)
         if state.text_merge.awaited or state.text_merge.unmerged:
             return None
-        if merged := read_merged_text(db, files, state.text_merge):
-            present_text = f"{merged.title}\n{merged.text}"
-        elif heads[0].kind in ("note", "page") and body_of(heads[0]).payload:
+        if merged := read_merged_text(self._db, files, state.text_merge):
+            return f"{merged.title}\n{merged.text}"
+        if head.kind in ("note", "page") and body_of(head).payload:
             return None
-        else:
-            present_text = read_title_and_text(db, files, heads[0])
-        stored = (version.record for version in load_versions(db, list(dict.fromkeys(earlier_ids))))
-        earlier = [version for version in stored if version.is_item and version.item_id == item]
-        texts = (read_title_and_text(db, files, version) for version in earlier[:_MAX_COMPARED_VERSIONS])
-        return ReplacedLines(texts, present_text)
+        return read_title_and_text(self._db, files, head)
+
+    def _find_repeating_comments(
+        self, comments: Sequence[StoredRecord], heads: Sequence[StoredRecord], present_text: str
+    ) -> set[Cid]:
+        """Compare each comment with the texts that were current at its arrival, or later.
+
+        A comparison with older texts would let a later reader test guesses at the replaced words.
+        """
+        db = self._db
+        item = heads[0].record.item_id
+        bodies = [cast(Comment, comment.record.body) for comment in comments]
+        ids = [cid for head in heads for cid in (head.record.id, *head.record.replaces)]
+        ids += [cid for body in bodies for cid in (body.about, *body.base)]
+        stored = load_versions(db, list(dict.fromkeys(ids)))
+        versions = [old for old in stored if old.record.is_item and old.record.item_id == item]
+        versions = sorted(versions[:_MAX_COMPARED_VERSIONS], key=lambda version: version.rowid)
+        rowids = [version.rowid for version in versions]
+
+        @cache
+        def lines_from(start: int) -> ReplacedLines:
+            texts = (read_title_and_text(db, self._env.store.files, old.record) for old in versions[start:])
+            return ReplacedLines(texts, present_text)
+
+        repeating_ids = set()
+        for comment, body in zip(comments, bodies, strict=True):
+            is_own = comment.record.author == self._me
+            start = 0 if is_own else max(bisect(rowids, comment.rowid) - 1, 0)
+            is_late = any(old.record.id in (body.about, *body.base) for old in versions[:start])
+            if lines_from(start).are_repeated_by(body) or (
+                is_late and copies_absent_words(body, present_text)
+            ):
+                repeating_ids.add(comment.record.id)
+        return repeating_ids
 
     def _bridge_versions(self, version: Record, lost_ids: Sequence[Cid]) -> None:
         """Name the ancestors that a version has no room for, and the first version if the user wrote it."""
@@ -129,7 +158,7 @@ class BridgeWriter:
         extra = {**fields, KEPT_FIELD: True}
         for chunk in in_drops(ids):
             draft = UnsignedRecord(
-                DROP, version.audience, version.item, chunk, extra, version.expires, preconditions=()
+                DROP, version.audience, version.item_id, chunk, extra, version.expires, preconditions=()
             )
             self._checks.store(sign_draft(self._env, draft))
 

@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import RECOGNISED_MARK
 from pknd.storage.store.records.items.owners import DROPS
-from pknd.storage.store.records.lookup import decode_stored
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
 from pknd.storage.store.records.sync.past import may_become_past_sql
 from pknd.storage.store.rows import select_in
 
@@ -50,11 +50,11 @@ def unbridged_among(db: sqlite3.Connection, ids: Iterable[Cid], me: AuthorId) ->
     return [cid for cid in ids if cid not in named_ids]
 
 
-def present_comments(db: sqlite3.Connection, item: Cid) -> list[Record]:
+def present_comments(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
     """List the comments on an item that a new reader may get, apart from recognised words."""
     rows = db.execute(
-        "SELECT block FROM record WHERE item = ? AND kind = 'comment' AND NOT past AND understood"
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = 'comment' AND NOT past AND understood"
         f" AND mark IS NOT '{RECOGNISED_MARK}' AND {may_become_past_sql()}",
         (item,),
     )
-    return [decode_stored(block) for (block,) in rows]
+    return [stored_from_row(row) for row in rows]
