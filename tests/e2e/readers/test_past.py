@@ -180,11 +180,14 @@ def test_a_second_computer_gets_the_whole_history_and_passes_on_the_present(tmp_
     with running(anna, bea):
         history = History(anna, "trusted", 1)
         link(anna, bea)
+        settle()
+        received = bea.asked_of_disk("SELECT count(*) FROM record WHERE item NOT NULL")
         with awake(desk := second_computer(anna, tmp_path / "desk")):
             desk.connect(bea)
             settle()
             assert held_words(desk, history.written) == history.written
             history.assert_only_present(bea)
+            assert bea.asked_of_disk("SELECT count(*) FROM record WHERE item NOT NULL") == received
 
 
 @pytest.mark.parametrize("audience", ["trusted", "public"])
@@ -287,8 +290,8 @@ def test_a_friends_picture_outlasts_the_owners_restating(tmp_path: Path) -> None
         link(anna, bea)
         item = anna.publish("# Oven\n\nHeat it.\n", "--to", "public", "--kind", "page")
         settle()
-        edit(bea, item, "# Oven\n\nLight it.\n")
-        bea.pkn("attach", item, str(tmp_path / "walrus.png"))
+        (tmp_path / "oven.md").write_text("# Oven\n\nLight it.\n\n![](walrus.png)\n")
+        bea.pkn("edit", item, str(tmp_path / "oven.md"))
         settle(JOIN_SECONDS)
         assert anna.pkn("history", item)["versions"][0]["author"] == anna.id
         link(anna, carl, bea)
@@ -356,7 +359,7 @@ async def test_the_owner_restates_no_version_that_changes_more_than_the_text(
         await reaches(ben, page)
         edited = await ben.items.service.edit(page.id, EditRequest(text="# Oven\n\nLight it.\n"))
         await reaches(ann, edited)
-        version = await ben.env.store.read(lambda db: get_record(db, parse_cid(edited.id)))
+        version = await ben.storage.env.store.read(lambda db: get_record(db, parse_cid(edited.id)))
         body = replace(version.record.body, derived_from=version.record.id if is_changed else None)
         await write_record(
             ben, "page", body, item=parse_cid(page.id), replaces=(version.record.id, parse_cid(page.id))
