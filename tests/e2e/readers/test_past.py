@@ -181,13 +181,16 @@ def test_a_second_computer_gets_the_whole_history_and_passes_on_the_present(tmp_
         history = History(anna, "trusted", 1)
         link(anna, bea)
         settle()
-        received = bea.asked_of_disk("SELECT count(*) FROM record WHERE item NOT NULL")
+        received = bea.asked_of_disk("SELECT count(*) FROM record WHERE kind IN ('note', 'comment', 'drop')")
         with awake(desk := second_computer(anna, tmp_path / "desk")):
             desk.connect(bea)
             settle()
             assert held_words(desk, history.written) == history.written
             history.assert_only_present(bea)
-            assert bea.asked_of_disk("SELECT count(*) FROM record WHERE item NOT NULL") == received
+            assert (
+                bea.asked_of_disk("SELECT count(*) FROM record WHERE kind IN ('note', 'comment', 'drop')")
+                == received
+            )
 
 
 @pytest.mark.parametrize("audience", ["trusted", "public"])
