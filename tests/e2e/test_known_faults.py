@@ -210,23 +210,6 @@ def test_edits_of_a_far_page_merge_when_they_are_many_versions_apart(chain):
 
 
 @slow
-@known_fault("Edits of a page from beyond your friends do not merge")
-def test_an_edit_merges_when_the_friend_has_only_a_copy_of_the_page(chain):
-    anna, carla, bea, dora = chain
-    without_leads(bea)
-    without_leads(carla)
-    item = publish(dora, PAGE.replace("Heat", "Warm"), "--kind", "page")
-    # A copy keeps the first version, but not this one, with which both edits begin.
-    edit(dora, item, PAGE)
-    opened(anna)
-    edit(anna, item, PAGE.replace("Fill", "Load"))
-    for word in "Start", "Run":
-        edit(dora, item, PAGE.replace("Heat", word))
-    text = anna.pkn("show", item)["text"]
-    assert_cured(text == PAGE.replace("Fill", "Load").replace("Heat", "Run"), text)
-
-
-@slow
 @known_fault("Your and your friends' versions of such a page")
 def test_a_readers_version_goes_with_a_far_page(chain):
     anna, _, bea, dora = chain

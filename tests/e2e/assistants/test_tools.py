@@ -15,13 +15,15 @@ import pytest
 from mcp import Client, StdioServerParameters
 from PIL import Image
 
+from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.search.filter_types import FILTER_TYPES
+from pknd.storage.store.records.deleting.removal import drop_payload
 from tests.support.assistant import Assistant, assistant, started_assistant
 from tests.support.authoring import PAGE
 from tests.support.chain import link
 from tests.support.documents import pptx
 from tests.support.harness import PKN, running
-from tests.support.inside_node import InsideNode, settle
+from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.recordings import VTT, sound
 from tests.support.site import serving, told
 
@@ -370,9 +372,14 @@ def test_mistakes_are_named(anna: InsideNode, writer: Assistant) -> None:
 def test_changes_fetches_a_missing_version_only_if_it_may_ask_people(tmp_path: Path) -> None:
     anna, ben = (InsideNode(name, tmp_path) for name in ("Anna", "Ben"))
     with running(anna, ben), assistant(anna) as reader, assistant(anna, "--ask-people") as asker:
-        note = ben.publish("# Kiln\n\nFire it.", "--to", "trusted")
+        # Only in a team does a later reader get an earlier version.
+        ben.pkn("team", "new", "lab")
+        note = ben.publish("# Kiln\n\nFire it.", "--to", "lab")
         ben.pkn("edit", note, "--append", "Slowly.")
-        link(anna, ben)
+        anna.pkn("join", ben.pkn("invite", "--team", "lab")["invitation"])
         settle()
+        # Its text goes as it does when the disk is full.
+        [(row,)] = anna.asked_of_disk("SELECT rowid FROM record WHERE id = ?", parse_cid(note))
+        Background.current().run(anna.inside.env.store.write(lambda db: drop_payload(db, row)))
         assert "not on this computer" in reader.refusal("changes", note=note)
         assert "+Slowly." in asker.call("changes", note=note)["diff"]

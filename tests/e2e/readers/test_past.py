@@ -21,7 +21,8 @@ from pknd.storage.store.records.lookup import decode_stored, get_record
 from tests.protocol.pages.members import CIRCLE
 from tests.support import recognition, settling
 from tests.support.authoring import friends, reaches, seen
-from tests.support.chain import link, without_leads
+from tests.support.chain import chain as chain
+from tests.support.chain import link, opened, publish, without_leads
 from tests.support.forging import write_record
 from tests.support.harness import running
 from tests.support.helpers import awake, befriend_apart, id_of, join_as_readers, new_helper, second_computer
@@ -379,3 +380,23 @@ def test_a_drop_in_a_team_is_no_bridge() -> None:
         writer.record, "drop", Unknown(), item=first.id, replaces=(first.id,), extra={"kept": True}
     )
     assert is_bridge(drop()) and not is_bridge(drop(audience=CIRCLE))
+
+
+def test_an_edit_merges_when_the_friend_has_only_a_copy_of_the_page(chain):
+    anna, carla, bea, dora = chain
+    page = "# Autoclave\n\nFill it.\n\nClose it.\n\nHeat it.\n"
+    without_leads(bea)
+    without_leads(carla)
+    item = publish(dora, page.replace("Heat", "Warm"), "--kind", "page")
+
+    def change(writer, old, new):
+        edit(writer, item, page.replace(old, new))
+        settle()
+
+    # A copy does not keep this version, with which both edits begin.
+    change(dora, "", "")
+    opened(anna)
+    change(anna, "Fill", "Load")
+    for word in "Start", "Run":
+        change(dora, "Heat", word)
+    assert anna.pkn("show", item)["text"] == page.replace("Fill", "Load").replace("Heat", "Run")

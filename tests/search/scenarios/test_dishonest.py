@@ -189,6 +189,8 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         "nothing.txt": b"",
     }
     async with ann.running() as a, ben.running() as b:
+        await b.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
+        await b.network.channel.dial("127.0.0.1", a.network.channel.port)
         for name, data in files.items():
             path = tmp_path / name
             path.write_bytes(data)
@@ -196,13 +198,12 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         noted = PublishRequest(url="https://example.org/flow", text="Turbulence, read.", audience="public")
         marked = await a.items.service.publish(noted)
         for change in (EditRequest(title="Another title"), EditRequest(text="Turbulence, read again.")):
+            await settle()
             marked = await a.items.service.edit(marked.id, change)
         await a.items.service.publish(PublishRequest(url="https://example.org/air", audience="public"))
         shortcut = tmp_path / "Swirls.url"
         shortcut.write_bytes(b"[InternetShortcut]\r\nURL=https://example.net/vortices\r\n")
         await a.items.service.publish(PublishRequest(path=str(shortcut), audience="public"))
-        await b.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
-        await b.network.channel.dial("127.0.0.1", a.network.channel.port)
         await settle()
         assert len(rows(ben)) == len(files) + 3
         for rowid in rows(ben):
