@@ -341,7 +341,9 @@ def test_a_sender_cannot_reach_the_publisher_s_notes(anna, bea, tmp_path, way: s
     else:
         anna.pkn("move", anna.pkn("publish", path, "--to", "private")["item"], "--to", "trusted", "--yes")
     [page] = [item["item"] for item in anna.pkn("list")["items"] if item["kind"] == "page"]
+    settle()
     anna.pkn("edit", page, "--append", "A remark.")
+    settle()
     anna.pkn("move", page, "--to", "public", "--yes")
     assert not {"Pay", "pay.jpg"} & set(received(bea))
     assert not bea.pkn("tags")["tags"] and not anna.pkn("show", "Pay")["backlinks"]

@@ -55,9 +55,9 @@ def friends(tmp_path: Path) -> Iterator[Friends]:
         yield anna, bruno
 
 
-def share(friends: Friends, folder: Path, files: Mapping[str, str | bytes]) -> dict[str, str]:
+def share(friends: Friends, folder: Path, files: Mapping[str, str | bytes], *options: str) -> dict[str, str]:
     """Import files as Anna, and return the ids of Bruno's items by their titles."""
-    friends[0].run("import", str(write_folder(folder, files)), "--to", "trusted", "--yes")
+    friends[0].run("import", str(write_folder(folder, files)), "--to", "trusted", "--yes", *options)
     settle(60)
     return {item["title"]: item["item"] for item in friends[1].pkn("list")["items"]}
 
@@ -132,7 +132,7 @@ def test_a_notebook_is_rendered_with_its_outputs_and_links(friends: Friends, tmp
         cell("code", "show(results)", table, plot, {"text/markdown": "*done*"}, {"text/plain": "a < b"}),
         cell("code", "my_setup()", tags=["remove-cell"]),
     )
-    items = share(friends, tmp_path / "lab", {"creep.ipynb": source, "rig.md": "# Rig"})
+    items = share(friends, tmp_path / "lab", {"creep.ipynb": source, "rig.md": "# Rig"}, "--allow-secrets")
     [text] = read_view(friends[1], f"/items/{items['Creep']}").find_class("prose")
     assert text.xpath(".//td/text() | .//em/text()") == ["Inconel", "done"]
     assert text.xpath(".//p/a/@href") == [f"/items/{items['Rig']}"]
