@@ -45,7 +45,7 @@ def assert_in_step(simulation: Simulation, report: dict[str, Any]) -> None:
     # Who is blocked is sent away when it comes, and nobody for any other reason.
     assert report["network"]["closed_by_machines"].keys() <= {"BLOCKED: not welcome here"}, again
     blocking = round(settings.strangers * settings.nodes)
-    # A restart makes it forget that it was sent away.
+    # It may come again after a restart.
     sent_away = sum(report["network"]["closed_by_machines"].values())
     assert sent_away <= 2 * blocking + report["network"]["restarts"], again
     # Broadcast does most of the work, whatever happens meanwhile; how well is for `make bench` to say.

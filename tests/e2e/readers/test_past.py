@@ -287,6 +287,23 @@ def test_the_owners_deletion_reaches_a_later_reader_of_a_friends_version(tmp_pat
         assert not held_words(carl, ["was here"])
 
 
+@pytest.mark.parametrize("audience", ["public", "trusted"])
+def test_the_owners_deletion_takes_a_later_readers_edit(tmp_path: Path, audience: str) -> None:
+    anna, carl = (InsideNode(name, tmp_path) for name in ("Anna", "Carl"))
+    with running(anna, carl):
+        item = anna.publish("# Oven\n\nHeat it.\n", "--to", audience, "--kind", "page")
+        anna.pkn("edit", item, "--append", "Anna was here.")
+        link(anna, carl)
+        settle()
+        carl.pkn("edit", item, "--append", "Carl was here.")
+        settle()
+        assert "Carl was here." in anna.pkn("show", item)["text"]
+        anna.pkn("retract", item, "--yes")
+        settle()
+        [kept] = carl.pkn("list")["items"]
+        assert kept["audience"] == "private" and "Carl was here." in carl.pkn("show", kept["item"])["text"]
+
+
 def test_a_friends_picture_outlasts_the_owners_restating(tmp_path: Path) -> None:
     anna, bea, carl = (InsideNode(name, tmp_path) for name in ("Anna", "Bea", "Carl"))
     (tmp_path / "walrus.png").write_bytes(photo("PNG"))

@@ -343,7 +343,7 @@ async def test_a_draft_returns_to_the_old_page_when_the_import_that_moved_it_is_
 
         async def import_pages(audience):
             async for _ in ann.daemon.import_export.work.import_paths(
-                ImportRequest((str(vault),), audience, pages=True)
+                ImportRequest((str(vault),), audience, pages=True, widen=True)
             ):
                 pass
 

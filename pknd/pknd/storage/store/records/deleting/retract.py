@@ -101,8 +101,14 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
         )
     # A later reader outside teams knows the owner only by a claim. It may be false, so it forbids nothing.
     is_believed = (state.owner, state.audience) == (retraction.author, retraction.audience)
-    deletes_all = is_owner or (is_believed and OWNER.get(db) not in writers_of(db, item))
+    deletes_all = is_owner or (is_believed and _may_delete_by_claim(db, item, retraction.author))
     return _delete_retracted(db, item, retraction.author, retraction.id, is_owner=deletes_all)
+
+
+def _may_delete_by_claim(db: sqlite3.Connection, item: Cid, claimant: AuthorId) -> bool:
+    """Let only a friend's claim delete the user's own edits."""
+    friend = db.execute("SELECT 1 FROM person WHERE author = ? AND trust = 'trusted'", (claimant,)).fetchone()
+    return friend is not None or OWNER.get(db) not in writers_of(db, item)
 
 
 def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
