@@ -260,8 +260,12 @@ async def test_a_writer_who_became_a_reader_keeps_the_edit_that_missed_the_move(
         await ben.start()
         await meet(ben, ann)
         await settle(15)
+        # If his new role reached him before the move, the edit is withheld until now.
+        await ann.daemon.social.roles.set_role(CIRCLE, RoleRequest("Ben", "writer", yes=True))
+        await settle(15)
         [draft] = await drafts(ben)
         assert "counter" in str(draft.text)
+        await lists(ann.daemon, "Router:public")
 
 
 @pytest.mark.parametrize(

@@ -165,6 +165,13 @@ def unchecked_notices(db: sqlite3.Connection) -> list[Cid]:
     ]
 
 
+def check_notices_again(db: sqlite3.Connection, item: Cid) -> None:
+    db.execute(
+        "INSERT OR IGNORE INTO unchecked_notice SELECT rowid FROM record WHERE item = ? AND is_notice",
+        (item,),
+    )
+
+
 def mark_notice_checked(db: sqlite3.Connection, notice: Cid) -> None:
     db.execute(
         "DELETE FROM unchecked_notice WHERE record = (SELECT rowid FROM record WHERE id = ?)", (notice,)
