@@ -435,6 +435,7 @@ async def test_a_widened_page_in_the_trash_keeps_its_earlier_item(tmp_path: Path
     async with two_circles(tmp_path) as (ann, ben, _):
         await ann.social.circles.create("all", CircleRequest(("Ben", "Cem")))
         old = (await write(ann, TEXT, "Ben")).item
+        await settle()
         await ann.items.service.edit(old, EditRequest(text=TEXT.replace("230", "240")))
         await settle()
         shown = (await seen(ben, old)).shown
