@@ -381,7 +381,7 @@ async def test_the_owner_restates_no_version_that_changes_more_than_the_text(
         edited = await ben.items.service.edit(page.id, EditRequest(text="# Oven\n\nLight it.\n"))
         await reaches(ann, edited)
         version = await ben.storage.env.store.read(lambda db: get_record(db, parse_cid(edited.id)))
-        assert version is not None
+        assert version is not None and isinstance(version.record.body, Item)
         body = replace(version.record.body, derived_from=version.record.id if is_changed else None)
         await write_record(
             ben, "page", body, item=parse_cid(page.id), replaces=(version.record.id, parse_cid(page.id))

@@ -95,7 +95,8 @@ def test_other_formats_are_read_and_the_rest_after_the_cure(tmp_path, packages, 
         plan = anna.pkn("import", str(files), "--to", "trusted", "--dry-run")
         assert {Path(file["path"]).name for file in plan["unshown"]} == unread
         for name in formats:
-            warnings = " ".join(anna.pkn("publish", str(files / name), "--to", "trusted")["warnings"])
+            published = anna.pkn("publish", str(files / name), "--to", "trusted", "--allow-secrets")
+            warnings = " ".join(published["warnings"])
             assert bool(re.search(f"not checked .* {packages[0]} .* pip install", warnings)) == (
                 name in unread
             )
