@@ -49,7 +49,7 @@ def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: Three
         first = bruno.pkn("answer", question, "They look good.")["id"]
         settle()
         assert all(seen_by(one, question)["comments"] for one in (anna, chiara))
-        assert [line["reason"] for line in anna.pkn("news")["lines"]] == ["comment"]
+        assert [line["reason"] for line in anna.pkn("news")["lines"]] == ["answer"]
         bruno.pkn("rate", question, "2")
         bruno.pkn("tag", question, "sport/golf", "air")
         settle()

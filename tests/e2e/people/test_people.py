@@ -42,7 +42,7 @@ def test_a_newcomer_who_trusts_nobody_finds_public_items_at_once(tmp_path: Path,
             assert hit["author_claimed"] is True
             shown = newcomer.run("query", "twelfths").stdout
             assert "stranger" in shown
-            assert "claimed" in shown
+            assert "unverified" in shown
 
 
 def test_trusted_items_reach_those_who_are_trusted_and_nobody_else(
