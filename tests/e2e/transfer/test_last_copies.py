@@ -11,6 +11,7 @@ import pytest
 
 import pkn_client
 from pkn_protocol.control.work import ImportRequest
+from pknd.items.publishing.consent import Consent, with_consent
 from pknd.storage.backup.rotation import KEPT_NIGHTLY_BACKUPS, add_backup
 from pknd.storage.home import Home
 from tests.support.disk import files_with
@@ -35,10 +36,10 @@ async def export(person: Inside, form: str, folder: Path, **more: Any) -> Any:
 
 
 async def take_in(person: Inside, path: Path) -> None:
-    _ = [
-        step
-        async for step in person.daemon.import_export.work.import_paths(ImportRequest((str(path),), "public"))
-    ]
+    # A file that pkn cannot show is shared only with consent.
+    with with_consent(Consent(covers_all=True)):
+        async for _ in person.daemon.import_export.work.import_paths(ImportRequest((str(path),), "public")):
+            pass
 
 
 @pytest.mark.slow

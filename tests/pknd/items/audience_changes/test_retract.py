@@ -134,5 +134,5 @@ async def test_a_secret_is_published_to_others_only_if_that_is_said(tmp_path: Pa
         other = await daemon.items.service.publish(PublishRequest(text="# Tides", audience="public"))
         with pytest.raises(DomainError, match="a private key"):
             await daemon.items.service.edit(other.id, EditRequest(path=str(key)))
-        said = PublishRequest(path=str(key), audience="public", secret=True)
+        said = PublishRequest(path=str(key), audience="public", secret=True, widen=True)
         assert (await daemon.items.service.publish(said)).audience == "public"
