@@ -140,10 +140,15 @@ class MissedNotices:
             for version in load_versions(db, current_history - history_up_to_notice)
             if version.record.by == keys.device or _is_cowriter(keys.author, version.record)
         }
-        # A comment on the old item has the notice checked again.
-        are_saved = all(SAVED_MISSED_VERSION.of(version).exists(db) for version in own_versions)
-        if are_saved or _is_undone(history, cid):
+        if _is_undone(history, cid):
             return None
+        signed = tuple(
+            version.record for version in own_versions.values() if version.record.by == keys.device
+        )
+        erasure = Erasure(state, DeletionOutcome.TAKEN_BACK, signed)
+        # The notice is checked again after a comment, and once a reader's withheld edit is applied.
+        if all(SAVED_MISSED_VERSION.of(version).exists(db) for version in own_versions):
+            return _Withdrawal(erasure, [], [], []) if signed else None
         edits = MissedEdits(db, self._env, state.item, ())
         drafts = []
         copies = []
@@ -154,12 +159,7 @@ class MissedNotices:
                 drafts.append(draft)
             else:
                 copies.append(self._draft_private_copy(own_versions[edit.head]))
-        signed = tuple(
-            version.record for version in own_versions.values() if version.record.by == keys.device
-        )
-        return _Withdrawal(
-            Erasure(state, DeletionOutcome.TAKEN_BACK, signed), drafts, copies, list(own_versions)
-        )
+        return _Withdrawal(erasure, drafts, copies, list(own_versions))
 
     def _draft_private_copy(self, version: StoredRecord) -> UnsignedVersion:
         """Draft a private copy of a version that the user wrote without knowing of the item's move.

@@ -245,7 +245,7 @@ async def test_an_edit_that_outruns_the_move_shows_the_old_page_until_its_writer
         assert "counter" in str(draft.text) and not await drafts(cy)
 
 
-async def test_a_writer_who_became_a_reader_keeps_the_edit_that_missed_the_move(tmp_path):
+async def test_an_edit_that_missed_the_move_is_a_draft_once_a_reader_writes_again(tmp_path):
     async with wiki(tmp_path, "Ann", "Ben") as people:
         ann, ben = people
         item = await page(ann, TEXT)
