@@ -12,6 +12,7 @@ from typing import Any
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest, ShareKeptRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.control.work import ImportSummary
+from pknd.items.publishing.consent import Consent, with_consent
 from tests.support.folders import write
 from tests.support.inside import Inside, until_so
 from tests.support.loop_clock import LoopClock
@@ -70,9 +71,11 @@ class Garden:
         }
 
     async def share(self, name: str) -> None:
+        """Say yes to a file that waits, as a person who was asked."""
         wanted = ShareKeptRequest(str(self.folder), (str(self.folder / name),))
-        async for _ in self.one.daemon.import_export.folders.share_kept(wanted):
-            pass
+        with with_consent(Consent(can_ask=True)):
+            async for _ in self.one.daemon.import_export.folders.share_kept(wanted):
+                pass
 
     async def rests(self) -> None:
         """Wait until a file that was written last has gone out, and with it all before it."""
