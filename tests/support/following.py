@@ -70,10 +70,10 @@ class Garden:
             Path(file.path).relative_to(self.folder).as_posix() for file in (await self.state()).kept_back
         }
 
-    async def share(self, name: str) -> None:
-        """Say yes to a file that waits, as a person who was asked."""
+    async def share(self, name: str, *, can_ask: bool = True) -> None:
+        """Say yes to a file that waits, as a person who was asked or as a script."""
         wanted = ShareKeptRequest(str(self.folder), (str(self.folder / name),))
-        with with_consent(Consent(can_ask=True)):
+        with with_consent(Consent(can_ask=can_ask)):
             async for _ in self.one.daemon.import_export.folders.share_kept(wanted):
                 pass
 

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 from lxml import html
 
-from pknd.items.publishing.consent import Consent, with_consent
 from tests.support.chain import on_terminal
 from tests.support.folders import write
 from tests.support.following import following
@@ -120,8 +119,7 @@ async def test_a_yes_to_a_merge_conflict_overrules_no_guess(tmp_path: Path) -> N
     async with following(tmp_path, {"lamp.md": "# Lamp\n"}, "trusted") as garden:
         write(garden.folder, {"wifi.md": WIFI + "\n<<<<<<< HEAD\nHall\n=======\nAttic\n>>>>>>> main\n"})
         await garden.rests()
-        with with_consent(Consent(can_ask=True)):
-            await garden.share("wifi.md")
+        await garden.share("wifi.md")
         assert await garden.has("Wi-Fi") and await garden.shared() == {"Lamp"}
 
 
@@ -146,10 +144,9 @@ async def test_a_followed_folder_raises_one_alert_and_a_shared_note_stays_one_it
         await garden.rests()
         assert set(await alerts()) == {"folder-kept-back"}
 
-        await garden.share("wifi.md")
+        await garden.share("wifi.md", can_ask=False)
         assert (await garden.kept(), await garden.versions("Wi-Fi")) == ({"wifi.md"}, 1)
-        with with_consent(Consent(can_ask=True)):
-            await garden.share("wifi.md")
+        await garden.share("wifi.md")
         write(garden.folder, {"wifi.md": WIFI + "Behind the coats.\n"})
         await garden.rests()
         assert (await garden.kept(), await garden.versions("Wi-Fi")) == (set(), 3)
