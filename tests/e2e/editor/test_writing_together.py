@@ -367,13 +367,19 @@ def test_colleagues_write_a_text_that_an_earlier_editor_read_otherwise(
     with running(anna, bruno):
         item = team_page(text, anna, bruno)
         path = f"items/{item}/edit"
-        with tab(chromium, anna, path) as hers, tab(chromium, bruno, path) as his:
-            for writing, reading, place in [(hers, his, "user"), (his, hers, "The end")]:
-                caret_behind(writing, place)
-                writing.keyboard.type("s")
-                expect(visual(reading)).to_contain_text(f"{place}s")
-            done(hers)
-        assert own_text(anna, item) == text.replace("user", "users").replace("end", "ends")
+        with tab(chromium, anna, path) as hers:
+            caret_behind(hers, "user")
+            hers.keyboard.insert_text("name")
+            wait_for("the steps", lambda: bool(anna.files_with(b'"text":"name"')))
+            # For a late writer, her words move into a new draft.
+            with tab(chromium, bruno, path) as his:
+                expect(visual(his)).to_contain_text("username")
+                for writing, reading, place in [(hers, his, "username"), (his, hers, "The end")]:
+                    caret_behind(writing, place)
+                    writing.keyboard.type("s")
+                    expect(visual(reading)).to_contain_text(f"{place}s")
+                done(hers)
+        assert own_text(anna, item) == text.replace("user", "usernames").replace("end", "ends")
 
 
 @pytest.mark.slow

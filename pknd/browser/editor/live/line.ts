@@ -85,6 +85,8 @@ export class Line {
   /** The batch that has not been offered yet, and so can still grow. */
   private open: { id: string; bytes: number } | null = null;
   private offeredAt = "";
+  /** A change waits that only the daemon can put into the line, and that counts its positions in `start`. */
+  needsStart = false;
 
   /**
    * The first batch counts its positions in `base`, the document that release 0.4.0 makes of the draft's text.
@@ -106,7 +108,11 @@ export class Line {
 
   /** Opening a page is no change, so the way to `start` waits for somebody's first one. */
   get hasOffers(): boolean {
-    return this.pending.some((one) => this.entries.length > 0 || !one.isRereading);
+    return this.pending.some((one) => this.needsStart || this.entries.length > 0 || !one.isRereading);
+  }
+
+  get isBeforeStart(): boolean {
+    return this.pending.some((one) => one.isRereading);
   }
 
   get fields(): Required<Fields> {

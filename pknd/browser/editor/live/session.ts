@@ -282,7 +282,7 @@ export class Session {
     let offered = "";
     const offer = () => {
       const { head, confirmed } = draft.line;
-      if (draft !== this.draft || offered === head) return;
+      if (draft !== this.draft || offered === head || draft.line.isBeforeStart) return;
       offered = head;
       const { runs, doc } = carried(before, after, confirmed);
       const steps = runs[0].steps.length > MOST_STEPS ? fewSteps(confirmed, doc) : runs[0].steps;
@@ -291,6 +291,8 @@ export class Session {
       if (!applied(confirmed, batch).doc.eq(doc)) throw new RangeError("the earlier draft does not fit");
       this.desk.send({ type: "join", key: earlier.key, head, steps: batch.steps });
     };
+    draft.line.needsStart = true;
+    this.offer();
     offer();
     this.joining.set(earlier.key, offer);
   }
