@@ -16,7 +16,7 @@ from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import Address
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pknd.base.errors import DomainError
-from pknd.formats.http_client.routes import Direct, RouteChooser, Traffic
+from pknd.formats.http_client.routes import Direct, RouteChooser, RouteSettings, Traffic
 from pknd.storage.config.settings import build_config
 from tests.support.inside import Inside
 from tests.support.machines import join, until_read
@@ -90,7 +90,9 @@ async def test_a_further_machine_joins_through_the_proxy_of_the_environment(
 
 
 @pytest.mark.slow
-async def test_a_failure_names_the_proxy_and_a_direct_way_still_works(anna, proxy, dns, tmp_path):
+async def test_a_failure_names_the_proxy_and_a_silent_one_of_the_system_is_bypassed(
+    anna, proxy, dns, tmp_path, monkeypatch
+):
     bruno, request = Inside("Bruno", tmp_path), ConnectRequest(f"{NAME}:{anna.daemon.network.channel.port}")
     async with bruno.running() as daemon:
         with pytest.raises(DomainError, match=r"socks4://ada:\*\*\*@"):
@@ -102,17 +104,20 @@ async def test_a_failure_names_the_proxy_and_a_direct_way_still_works(anna, prox
         assert f"the proxy {proxy.address}" in str(joining) and "hunter2" not in str(joining)
         await daemon.network.joins.give_up(joining.number)
         with socket.create_server(("127.0.0.1", 0)) as silent:
-            await bruno.config.set("proxy", f"127.0.0.1:{silent.getsockname()[1]}")
+            monkeypatch.setenv("https_proxy", f"127.0.0.1:{silent.getsockname()[1]}")
+            await bruno.config.set("proxy", "system")
             dns += [None, "127.0.0.1"]
             assert (await daemon.network.peer_list.connect(request)).state == "online"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["http", "socks5h"])
-async def test_a_bypass_is_told_and_can_be_forbidden(anna, proxy, dns, tmp_path, scheme):
+async def test_a_bypass_of_the_systems_proxy_is_told_and_can_be_forbidden(
+    anna, proxy, dns, tmp_path, scheme, monkeypatch
+):
     bruno, request = Inside("Bruno", tmp_path), ConnectRequest(f"{NAME}:{anna.daemon.network.channel.port}")
     async with bruno.running() as daemon:
-        await bruno.config.set("proxy", proxy.url(scheme))
+        monkeypatch.setenv("https_proxy", proxy.url(scheme))
         proxy.is_down = True
         dns += [None, "127.0.0.1"]
         assert (await daemon.network.peer_list.connect(request)).state == "online"
@@ -125,11 +130,10 @@ async def test_a_bypass_is_told_and_can_be_forbidden(anna, proxy, dns, tmp_path,
 
 
 @pytest.mark.slow
-async def test_proxy_only_dials_nobody_directly(anna, proxy, dns, tmp_path):
+async def test_a_proxy_in_the_setting_is_never_bypassed(anna, proxy, dns, tmp_path):
     bruno, request = Inside("Bruno", tmp_path), ConnectRequest(f"{NAME}:{anna.daemon.network.channel.port}")
     async with bruno.running() as daemon:
         await bruno.config.set("proxy", proxy.url("socks5"))
-        await bruno.config.set("proxy_only", "true")
         proxy.is_down = True
         dns += [None, "127.0.0.1"]
         with pytest.raises(DomainError, match="refuses the user name and password"):
@@ -140,17 +144,20 @@ async def test_proxy_only_dials_nobody_directly(anna, proxy, dns, tmp_path):
 
 
 @pytest.mark.slow
-async def test_new_settings_reach_open_connections_and_those_being_dialled(anna, proxy, dns, tmp_path):
+async def test_new_settings_reach_open_connections_and_those_being_dialled(
+    anna, proxy, dns, tmp_path, monkeypatch
+):
     bruno, port = Inside("Bruno", tmp_path), anna.daemon.network.channel.port
     async with bruno.running() as daemon:
         channel = daemon.network.channel
         await bruno.config.set("proxy", "off")
         dns.append("127.0.0.1")
         connection = await channel.dial(NAME, port)
-        await bruno.config.set("proxy", proxy.url())
+        monkeypatch.setenv("https_proxy", proxy.url())
+        await bruno.config.set("proxy", "system")
         (alert,) = await bypasses(daemon)
         assert f"to reach {NAME}, because the connection is older" in alert
-        await bruno.config.set("proxy_only", "true")
+        await bruno.config.set("proxy", proxy.url())
         await connection.wait_closed()
 
     carla = Inside("Carla", tmp_path)
@@ -158,7 +165,6 @@ async def test_new_settings_reach_open_connections_and_those_being_dialled(anna,
 
         async def forbid():
             await carla.config.set("proxy", proxy.url())
-            await carla.config.set("proxy_only", "true")
 
         await carla.config.set("proxy", "off")
         dns.append("127.0.0.1")
@@ -175,7 +181,7 @@ async def test_a_name_cannot_smuggle_another_host_past_the_proxy(anna):
 @pytest.mark.parametrize("traffic", Traffic)
 async def test_an_odd_address_of_the_proxy_is_no_reason_to_go_around_it(traffic):
     async def route(setting):
-        config = build_config({"proxy": setting, "proxy_only": "true"})
+        config = build_config({"proxy": setting})
         return await RouteChooser(lambda: config.route_settings).choose(traffic, NAME, 443)
 
     windows_login = await route(r"http://FIRM\ada:secret@127.0.0.1:3128")
@@ -190,12 +196,19 @@ async def direct_part(host, traffic=Traffic.PEER, **settings):
     return (await routes.choose(traffic, host, 7867)).direct
 
 
-@pytest.mark.parametrize(("proxy_only", "rule"), [("false", Direct.FALLBACK), ("true", Direct.NEVER)])
+@pytest.mark.parametrize(
+    ("choice", "rule"),
+    [
+        ({}, Direct.FALLBACK),
+        ({"proxy_only": "true"}, Direct.NEVER),
+        ({"proxy": "socks5://127.0.0.1:9050"}, Direct.NEVER),
+    ],
+)
 @pytest.mark.parametrize("address", ["127.0.0.1:3128", "socks5://127.0.0.1", "socks4://127.0.0.1:1080"])
-async def test_local_and_excepted_addresses_stay_direct(dns, monkeypatch, address, proxy_only, rule):
+async def test_local_and_excepted_addresses_stay_direct(dns, monkeypatch, address, choice, rule):
     monkeypatch.setenv("no_proxy", ".near.example")
     monkeypatch.setenv("all_proxy", address)
-    settings = {"intranet": "firm.example", "proxy_only": proxy_only}
+    settings = {"intranet": "firm.example", **choice}
     local = ("127.0.0.1", "192.168.1.5", "100.64.0.7", "fe80::1%2", "desk", "desk.local", "a.firm.example")
     for host in (*local, "a.near.example", "a.example\r\nX: y"):
         assert await direct_part(host, **settings) is Direct.ONLY, host
@@ -205,6 +218,15 @@ async def test_local_and_excepted_addresses_stay_direct(dns, monkeypatch, addres
         assert await direct_part(NAME, traffic, **settings) is Direct.NEVER
     dns.append("10.0.0.7")
     assert await direct_part(NAME, **settings) is Direct.ONLY
+
+
+@pytest.mark.parametrize("traffic", Traffic)
+async def test_a_private_address_beside_a_public_one_opens_no_direct_way(traffic):
+    async def resolve(host):
+        return ["10.0.0.7", "11.0.9.20"]
+
+    routes = RouteChooser(lambda: RouteSettings("http://127.0.0.1:3128"), resolve=resolve)
+    assert (await routes.choose(traffic, NAME, 443)).direct is Direct.NEVER
 
 
 @pytest.mark.parametrize("traffic", Traffic)

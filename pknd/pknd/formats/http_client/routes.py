@@ -42,6 +42,11 @@ class RouteSettings:
     proxy_only: bool = False
     intranet: tuple[str, ...] = ()
 
+    @property
+    def allows_bypass(self) -> bool:
+        """Whether a failing proxy may be bypassed. One that the user has set may be there to hide her."""
+        return self.proxy == "system" and not self.proxy_only
+
 
 class Traffic(Enum):
     PEER = auto()
@@ -59,7 +64,7 @@ class Direct(Enum):
     FIRST = auto()
     """The server is a private one. Some offices reach even these only through the proxy."""
     FALLBACK = auto()
-    """The proxy comes first. A laptop may have left the office whose proxy it is set to use."""
+    """The system's proxy comes first. A laptop may have left the office whose proxy it is set to use."""
     NEVER = auto()
 
 
@@ -132,15 +137,20 @@ class RouteChooser:
         public_addresses = [address for address in addresses if is_public(address)]
         if addresses and not public_addresses:
             return None
-        direct = Direct.NEVER if settings.proxy_only else Direct.FALLBACK
+        direct = Direct.FALLBACK if settings.allows_bypass else Direct.NEVER
         return replace(route, direct=direct, address=next(iter(public_addresses), ""))
 
     async def _route_to_web_server(self, route: RouteChoice, settings: RouteSettings) -> RouteChoice | None:
         """Complete the route through the proxy. Return None for a private server and an unusable proxy."""
         addresses = await self._look_up(route.host, _WEB_DNS_SECONDS)
-        scope = max([scope_of_host(route.host, settings.intranet), *map(self.scope_of, addresses)])
+        name_scope = scope_of_host(route.host, settings.intranet)
+        address_scopes = [self.scope_of(address) for address in addresses]
+        scope = max([name_scope, *address_scopes])
         if scope is NetworkScope.INTERNET:
             return route
+        if name_scope is NetworkScope.INTERNET and NetworkScope.INTERNET in address_scopes:
+            # The name also has a public address, which a direct connection might use.
+            return replace(route, scope=scope)
         if route.proxy is None:
             return None
         return replace(route, direct=Direct.FIRST, scope=scope)

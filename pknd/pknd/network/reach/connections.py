@@ -128,7 +128,7 @@ class SocketOpener:
         if connection.route.tunnel is not None:
             return await connection.route.tunnel.open()
         if connection.outbound:
-            # The connection went directly, and `proxy_only` would have closed it.
+            # The connection went directly, and a proxy that forbids this would have closed it.
             return await connect((connection.address, connection.remote[1]))
         listener = (connection.address, connection.peer.port)
         if not (is_public(connection.address) or connection.is_proxied):

@@ -255,7 +255,7 @@ class DirectConnector:
         routes = self._network.routes
         route = await routes.choose(Traffic.PEER, *target)
         if route.direct is Direct.NEVER:
-            raise ConnectionRefusedError("the setting proxy_only forbids hole punching")
+            raise ConnectionRefusedError("hole punching would go around the proxy")
         # A machine has several IPv6 addresses, and the other side's firewall opens for the named one.
         source = next(filter(is_ipv6, own_offer.hosts)) if is_ipv6(target[0]) else ""
         log.event("reach.punch", LogLevel.DEBUG, address=target[0], port=target[1])

@@ -564,6 +564,7 @@ SETTINGS: dict[str, SettingRule] = {
         "system, off, or the address of an HTTP or SOCKS5 proxy",
         'proxy = "http://proxy.example:3128"',
         "Proxy for peers, mailboxes, feeds, bookmarks and models. "
+        "The daemon never goes around a proxy that is given here to reach the internet. "
         "With system, the daemon uses http_proxy, https_proxy and all_proxy, "
         "or the system's settings. A daemon that starts at login lacks your shell's variables.",
     ),
@@ -572,8 +573,8 @@ SETTINGS: dict[str, SettingRule] = {
         "false",
         "true or false",
         "proxy_only = true",
-        "Never go around the proxy. Otherwise this computer reaches peers and mailboxes directly "
-        "when the proxy fails or is slow.",
+        "Never go around the system's proxy either. Otherwise this computer reaches peers and mailboxes "
+        "directly when that proxy fails or is slow.",
     ),
     "intranet": SettingRule(
         _parse_domains,

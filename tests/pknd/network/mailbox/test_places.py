@@ -211,27 +211,29 @@ async def test_the_offices_own_storage_is_reached_without_the_proxy(tmp_path, na
             assert await place.read("a", 9) == b"a" and not proxied
 
 
-async def test_a_laptop_away_from_its_proxy_reaches_the_storage_directly(tmp_path, name_server):
+async def test_a_laptop_away_from_its_proxy_reaches_the_storage_directly(tmp_path, name_server, monkeypatch):
+    monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{free_ports(1)[0]}")
     async with answering((200, {}, "a")) as (host, _):
         address = f"s3+http://{host.replace('127.0.0.1', 'storage.example')}/team"
-        async with opened(address, tmp_path, proxy=f"http://127.0.0.1:{free_ports(1)[0]}") as place:
+        async with opened(address, tmp_path, proxy="system") as place:
             with pytest.raises(PlaceError, match=r"the proxy 127\S+ is not reachable"):
                 await place.read("a", 9)
             name_server += [None, "127.0.0.1"]
             assert [await place.read("a", 9) for _ in range(2)] == [b"a", b"a"]
 
 
-@pytest.mark.parametrize("proxy_only", [False, True])
-async def test_each_round_returns_to_the_proxy(tmp_path, name_server, proxy_only):
+@pytest.mark.parametrize("is_set", [False, True])
+async def test_each_round_returns_to_the_proxy(tmp_path, name_server, monkeypatch, is_set):
     async with answering((207, {}, listing("a"))) as (host, requests), running_proxy() as proxy:
-        routes = RouteChooser(lambda: RouteSettings(proxy.url("socks5"), proxy_only))
+        monkeypatch.setenv("all_proxy", proxy.url("socks5"))
+        routes = RouteChooser(lambda: RouteSettings(proxy.url("socks5") if is_set else "system"))
         url = URL(f"http://{host.replace('127.0.0.1', 'storage.example')}/team")
         place = WebDavPlace(url, None, ServerClient(str(url), routes, lambda: 0.5, lambda: 0))
         async with AsyncExitStack() as stack:
             stack.push_async_callback(place.close)
             proxy.is_down = True
             name_server += [None, "127.0.0.1"]
-            if proxy_only:
+            if is_set:
                 assert await failure_of(place.list()) is PlaceFailure.UNREACHABLE and not requests
             else:
                 assert await place.list() == {"a": 7}
