@@ -54,7 +54,8 @@ class Typist:
 
     def join(self, draft: Event) -> None:
         words = " ".join(one["steps"] for one in draft["batches"][draft["known"] :])
-        self.tab.merge_earlier_draft(draft["key"], self.head, words)
+        share = {"tab": draft["shares"][0][0]["tab"], "steps": words}
+        self.tab.merge_earlier_draft(draft["key"], self.head, [share])
 
     async def done(self) -> Published:
         live, key = self.person.daemon.items.live, self.last["draft"]["key"]

@@ -119,6 +119,46 @@ def test_a_late_writer_gets_no_deleted_words_and_interrupts_no_typing(
         assert own_text(bruno, item) == wanted.replace("Minutes", "Weekly minutes")
 
 
+@pytest.mark.slow
+def test_a_third_writer_gets_no_deleted_words_and_the_others_words_stay_apart(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    anna, bruno, chiara = (InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    with running(anna, bruno, chiara):
+        item = team_page(SHARED, anna, bruno, chiara)
+        path = f"items/{item}/edit"
+        with tab(chromium, anna, path) as hers, ExitStack() as tabs:
+            with tab(chromium, bruno, path) as his:
+                expect(hers.get_by_text("Bruno is editing too.")).to_be_visible()
+                for writing, reading, place, words in [
+                    (hers, his, "Oven", " door wombat"),
+                    (his, hers, "The end", " of numbat it"),
+                ]:
+                    caret_behind(writing, place)
+                    writing.keyboard.insert_text(words)
+                    expect(visual(reading)).to_contain_text(words)
+                for writing, reading, word in [(his, hers, " wombat"), (hers, his, " numbat")]:
+                    select(writing, word)
+                    writing.keyboard.press("Backspace")
+                    expect(visual(reading)).not_to_contain_text(word)
+                caret_behind(his, "Oven door")
+                his.keyboard.insert_text(" seal")
+                expect(visual(hers)).to_contain_text("door seal")
+
+                late = tabs.enter_context(tab(chromium, chiara, path))
+                expect(visual(late)).to_contain_text("Oven door seal")
+                expect(visual(late)).to_contain_text("The end of it.")
+                caret_behind(late, "Pump")
+                late.keyboard.insert_text(" valve")
+                for page in (hers, his):
+                    expect(visual(page)).to_contain_text("Pump valve")
+            expect(hers.get_by_text("Chiara is editing too.")).to_be_visible()
+            done(hers, "Publish without them")
+        settle()
+        assert chiara.files_with(b"wombat") == chiara.files_with(b"numbat") == []
+        assert own_text(chiara, item) == SHARED.replace("Oven", "Oven door").replace("Pump", "Pump valve")
+
+
 @pytest.mark.long
 def test_a_colleagues_key_does_not_undo_a_move_of_the_caret(chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)

@@ -104,6 +104,19 @@ export function compared(doc: Node, target: Node): { blocks: Change; words: Chan
   });
 }
 
+/** Take out of `middle` the words that were typed after `first`, and are deleted in `last`. */
+export function withoutPassingWords(first: Node, middle: Node, last: Node): Node {
+  const lackedBy = (doc: Node) => compared(doc, middle).flatMap((run) => run.words);
+  const deleted = lackedBy(last);
+  const tr = new Transform(middle);
+  for (const typed of lackedBy(first))
+    for (const gone of deleted) {
+      const [from, to] = [Math.max(typed.from, gone.from), Math.min(typed.to, gone.to)];
+      if (from < to) tr.delete(tr.mapping.map(from), tr.mapping.map(to));
+    }
+  return tr.doc;
+}
+
 /** Replace each run of changed blocks in one step. */
 export function fewSteps(doc: Node, target: Node): Step[] {
   const tr = new Transform(doc);

@@ -3,11 +3,12 @@
 import type { Node } from "prosemirror-model";
 import type { Editor } from "../editor.ts";
 import { Masks } from "../markdown/comments.ts";
-import { applied, type Batch, encoded, type Fields, MOST_STEPS } from "./batches.ts";
-import { fewSteps, stepsBetween } from "./changes.ts";
+import type { Batch, Fields } from "./batches.ts";
+import { stepsBetween } from "./changes.ts";
 import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
 import { Draft, type Start } from "./draft.ts";
-import { carried, newName, type Update, updateOf } from "./line.ts";
+import { batchesOf, type Earlier, replayed, stagesOf } from "./earlier.ts";
+import { newName, type Update, updateOf } from "./line.ts";
 
 const POINT_MS = 100;
 /** A cursor that rests is sent again, so that colleagues need not follow it through ever more batches. */
@@ -16,15 +17,6 @@ const REST_MS = 3000;
 const COMPOSING_MS = 50;
 /** How long a tab waits for its own words to enter a new draft, before it shows that draft without them. */
 const HANDOVER_MS = 3000;
-
-export interface Earlier extends Start {
-  batches: Batch[];
-  known: number;
-  time: number;
-  ask: boolean;
-  writers: string[];
-  discarded: Typist[];
-}
 
 /** A tab whose batches are published only up to the number `after`. */
 export interface Typist {
@@ -81,8 +73,6 @@ export interface Desk {
 }
 
 const marksIn = (text: string) => text.split(/%%|<!--/).length - 1;
-const wantedOf = ({ line }: Draft, { discarded }: Earlier) =>
-  discarded.length ? line.without(discarded) : line;
 
 export class Session {
   readonly tab = newName();
@@ -177,9 +167,8 @@ export class Session {
 
   /** Write an earlier draft's text without and with the changes that it would bring. */
   textsOf(earlier: Earlier): string[] {
-    const old = new Draft(earlier);
-    old.line.receive(0, earlier.batches, "");
-    const { doc } = wantedOf(old, earlier);
+    const old = replayed(earlier);
+    const { doc } = old.line.without(earlier.discarded);
     return [old.textOf(old.line.docAt(earlier.known), old.title), old.textOf(doc)];
   }
 
@@ -267,46 +256,22 @@ export class Session {
     }
   }
 
-  /** Offer the changes of an earlier draft. They come back as a batch, once, however many tabs do this. */
+  /** Offer the changes of an earlier draft. They come back as batches, once, however many tabs do this. */
   async joinEarlier(earlier: Earlier): Promise<void> {
     const { draft } = this;
     if (!draft) return;
-    const old = new Draft(earlier);
-    old.line.receive(0, earlier.batches, "");
-    const wanted = wantedOf(old, earlier);
-    const [was, is] = [old.line.fieldsAt(earlier.known), wanted.fields];
-    const [before, after] = await this.changeOf(old, earlier.known, wanted.doc, draft);
-    const fields = Object.fromEntries(
-      Object.entries(is).filter(([name, value]) => value !== was[name as "title"]),
-    );
+    const stages = await stagesOf(earlier, draft, (texts) => this.desk.merge(texts));
     let offered = "";
     const offer = () => {
-      const { head, confirmed } = draft.line;
-      if (draft !== this.draft || offered === head || draft.line.isBeforeStart) return;
+      const { head, confirmed, isBeforeStart } = draft.line;
+      if (draft !== this.draft || offered === head || isBeforeStart) return;
       offered = head;
-      const { runs, doc } = carried(before, after, confirmed);
-      const steps = runs[0].steps.length > MOST_STEPS ? fewSteps(confirmed, doc) : runs[0].steps;
-      const batch = { tab: "", seq: 0, steps: encoded({ steps, fields }) };
-      // A batch that every tab skips would still count as the joined draft.
-      if (!applied(confirmed, batch).doc.eq(doc)) throw new RangeError("the earlier draft does not fit");
-      this.desk.send({ type: "join", key: earlier.key, head, steps: batch.steps });
+      this.desk.send({ type: "join", key: earlier.key, head, batches: batchesOf(stages, confirmed) });
     };
     draft.line.needsStart = true;
     this.offer();
     offer();
     this.joining.set(earlier.key, offer);
-  }
-
-  /** Return `draft`'s document without and with the changes that `old` has after its first `known` batches. */
-  private async changeOf(old: Draft, known: number, wanted: Node, draft: Draft): Promise<[Node, Node]> {
-    const { confirmed, base, start, fields } = draft.line;
-    const reached = old.line.docAt(known);
-    // Markdown would lose what a writer is in the middle of, such as a space or an empty line.
-    if (base === start && reached.eq(confirmed)) return [confirmed, wanted];
-    const { title } = fields;
-    const theirs = draft.textOf(confirmed, title);
-    const texts = { mine: old.textOf(wanted, title), theirs, since: old.textOf(reached, title) };
-    return [draft.docOf(theirs, title), draft.docOf(await this.desk.merge(texts), title)];
   }
 
   /** The earlier drafts that are offered at each head, until the daemon no longer lists them. */

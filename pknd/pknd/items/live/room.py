@@ -244,18 +244,11 @@ class Room:
         )
 
     def _may_join(self, device: DeviceId, tree: StepTree) -> bool:
-        """Keep a draft with deleted words from a newcomer. The editors then bring its text into a new start.
-
-        That makes one batch of all unpublished changes. So it is done only if they are one person's, or else
-        Done could no longer leave out the words of somebody who has left or discarded them.
-        """
+        """Keep a draft with deleted words from a newcomer. The editors bring its text into a new start."""
         if self._connections[device].peer.author == self.colleagues.me.author:
             return True
         if tree is not self._withheld_tree:
-            published = self.page.published_clock
-            tabs = (tab for tab, seq in tree.merged_clock().items() if seq > published.get(tab, 0))
-            typists = set(map(tree.author_of_tab, tabs)) - {None}
-            if len(typists) > 1 or not may_hold_deleted_words(tree.batches(tree.order)):
+            if not may_hold_deleted_words(tree.batches(tree.order)):
                 return True
             # Only the host is sure to have all batches. The newcomer calls it too.
             if self.session.upstream is None and self.current_draft is not None:

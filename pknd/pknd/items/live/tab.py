@@ -14,6 +14,7 @@ from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.items.live.room import Room
+from pknd.items.live.stored import StoredDraft
 
 Event = dict[str, Any]
 
@@ -74,32 +75,28 @@ class Tab:
             raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MAX_RUN_BATCHES} batches are expected")
         self._submit(head, [self._parse_batch(raw_batch) for raw_batch in batches])
 
-    def merge_earlier_draft(self, key: str, head: str, steps: str) -> None:
+    def merge_earlier_draft(self, key: str, head: str, batches: Sequence[object]) -> None:
         """Merge an older draft into the current draft.
 
         `key` identifies the older draft by the id of its last edit. `head` is the id of the current draft's
-        edit that the merge follows. `steps` are the changes that the browser computed for the merge.
+        edit that the merge follows. Each of `batches` has the steps that the browser computed for one share.
 
         The changes are submitted under the tab ids and sequence numbers of the older draft's last edits.
         Vector clocks then count the older draft's edits as merged.
         """
-        known_edits_clock = self.room.known_clock()
-        for draft in self.room.earlier_drafts():
-            if draft.tree.head.hex() == key:
-                last_by_tab = {
-                    batch.tab: batch
-                    for batch in draft.tree.batches(draft.tree.line)
-                    if not batch.is_in(known_edits_clock)
-                }
-                # The user has seen the difference, so the steps count as the user's own.
-                me = self.room.colleagues.me.author
-                discarded_tabs = {tab for tab in last_by_tab if self.room.is_discarded(draft.tree, tab)}
-                batches = sorted(
-                    last_by_tab.values(), key=lambda batch: (batch.author != me, batch.tab in discarded_tabs)
-                )
-                first, *others = (replace(batch, steps="") for batch in batches[: b.MAX_RUN_BATCHES])
-                self._submit(head, [replace(first, steps=_checked_text(steps, b.MAX_STEP_BYTES)), *others])
-                return
+        draft = next((draft for draft in self.room.earlier_drafts() if draft.tree.head.hex() == key), None)
+        if draft is None:
+            return
+        last_by_tab = {batch.tab: batch for batch in draft.tree.batches(draft.tree.line)}
+        merged = []
+        for raw_batch in batches:
+            fields = raw_batch if isinstance(raw_batch, dict) else {}
+            if (last := last_by_tab.pop(from_hex(fields.get("tab"), b.TAB_BYTES), None)) is None:
+                raise DomainError(ErrorCode.BAD_REQUEST, "the earlier draft has no such tab")
+            merged.append(replace(last, steps=_checked_text(fields.get("steps"), b.MAX_STEP_BYTES)))
+        known = self.room.known_clock()
+        merged += (replace(batch, steps="") for batch in last_by_tab.values() if not batch.is_in(known))
+        self._submit(head, merged[: b.MAX_RUN_BATCHES])
 
     def move_cursor(self, cursor: str) -> None:
         self.room.session.move_cursor(self.id, _checked_text(cursor, b.MAX_CURSOR_BYTES))
@@ -233,6 +230,20 @@ class Tab:
     def _describe_person(self, author: AuthorId) -> Event:
         return {"id": did_key(author), "name": self.room.people.view.name(author)[0]}
 
+    def _describe_shares(self, draft: StoredDraft, known: b.Clock) -> list[list[Event]]:
+        """Group the tabs whose edits the current draft lacks by writer, so that Done can leave one out.
+
+        If the user is asked first, she has seen the difference. All of it then counts as her own.
+        """
+        tree = draft.tree
+        me = self.room.colleagues.me.author
+        authors = {batch.tab: batch.author for batch in tree.batches(tree.line) if not batch.is_in(known)}
+        shares: dict[AuthorId, list[Event]] = {}
+        for tab in sorted(authors, key=lambda tab: (authors[tab] != me, self.room.is_discarded(tree, tab))):
+            writer = authors[tab] if draft.was_open else me
+            shares.setdefault(writer, []).append({"tab": tab.hex(), "after": known.get(tab, 0)})
+        return list(shares.values())
+
     def _earlier_draft_events(self) -> Iterator[Event]:
         drafts = self.room.earlier_drafts()
         known_edits_clock = self.room.known_clock() if drafts else {}
@@ -258,6 +269,7 @@ class Tab:
                     )
                 }
                 | {"discarded": [typist for typist in typists if typist["discarded"]]}
+                | {"shares": self._describe_shares(draft, known_edits_clock)}
                 for draft, (tree, count, typists) in zip(drafts, draft_states, strict=True)
             ]
             yield {"type": "earlier", "drafts": descriptions}
