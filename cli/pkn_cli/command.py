@@ -26,7 +26,7 @@ Callback = Callable[..., None]
 _SHARING_COMMANDS = frozenset(
     ("answer", "ask", "bundle", "comment", "cut", "edit", "follow", "import", "merge", "publish", "share")
 ) | {"move", "request", "sign", "approve", "remind", "end"}
-"""Commands that may share something, and so first warn if the list of readers may be out of date."""
+"""Commands that may share something, and so first ask if the list of readers may be out of date."""
 
 
 _CHECKED_COMMANDS = frozenset(
@@ -249,16 +249,19 @@ def command(
 
 
 def _confirm_if_readers_outdated(ctx: click.Context) -> None:
-    """Ask for confirmation on a terminal before sharing, if the user's list of readers may be out of date."""
+    """Ask before sharing if the user's list of readers may be out of date. The daemon refuses a script."""
     from pkn_cli.output.terminal import can_ask
 
     parameters = ctx.params
     only_lists = ctx.command.name == "follow" and not any(parameters.values())
     is_private = (parameters.get("audience") or parameters.get("to")) == "private"
-    if can_ask() and not (only_lists or is_private or parameters.get("yes") or parameters.get("dry_run")):
+    if not parameters.get("yes"):
+        if not can_ask() or only_lists or is_private or parameters.get("dry_run"):
+            return
         from pkn_cli.sharing_review import confirm_old_trust
 
         confirm_old_trust(ctx.obj)
+    ctx.with_resource(ctx.obj.client.consenting("readers"))
 
 
 def _apply_consent(ctx: click.Context, *, may_ask: bool) -> None:

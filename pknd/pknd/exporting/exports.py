@@ -19,6 +19,7 @@ from pknd.exporting.bundle_out import BundleExport
 from pknd.exporting.markdown import MarkdownExport
 from pknd.exporting.team import TeamExport
 from pknd.items.contents.reader import ContentReader
+from pknd.items.publishing.consent import check_readers_are_agreed
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 
@@ -44,4 +45,5 @@ class ExportService:
                 yield step
 
     def export_bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
+        check_readers_are_agreed()
         return BundleExport(self._env, self._people, self._contents).run(request)

@@ -50,7 +50,7 @@ from pknd.importing.reporting.left_behind import (
 from pknd.importing.reporting.sent_copies import sent_copy_notes
 from pknd.importing.round_trip.unpacked_exports import SHARED_EARLY_NOTICE
 from pknd.importing.structure.folder_planning import needs_folder_name_consent
-from pknd.items.publishing.consent import Consent, current_consent, with_consent
+from pknd.items.publishing.consent import Consent, check_readers_are_agreed, current_consent, with_consent
 from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.editors import lets_readers_edit
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
@@ -109,6 +109,8 @@ class FollowedFolderService:
     async def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import a folder and follow it from then on."""
         folder = await self._folder_from_request(request)
+        if folder.audience != PRIVATE:
+            check_readers_are_agreed()
         if refusal := await run_in_own_thread(partial(mailbox_import_error, folder.path)):
             raise refusal
         scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, folder, frozenset()))

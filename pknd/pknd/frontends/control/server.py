@@ -164,7 +164,7 @@ def _build_application(services: Services, mutations: Mutations, streams: Stream
         middlewares=[
             require_same_user,
             errors_as_json,
-            _apply_consent,
+            web.middleware(partial(_apply_consent, services)),
             remote_results_middleware(services.search.copies),
         ],
         client_max_size=0,
@@ -183,9 +183,10 @@ async def _add_headers(services: Services, request: web.Request, response: web.S
     response.headers[INSTALLATION_HEADER] = quote(sys.prefix, errors="replace")
     problems = [with_advice(problem) for problem in services.problems()]
     may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING_ROUTE_PREFIXES)
-    if may_share and (warning := services.status.stale_readers_warning()):
+    is_done = response.status < web.HTTPBadRequest.status_code
+    if may_share and is_done and (warning := services.status.stale_readers_warning()):
         problems.append(with_advice(warning))
-    if _CONSENT_KEY in request and response.status < web.HTTPBadRequest.status_code:
+    if _CONSENT_KEY in request and is_done:
         # The reply had no place for these.
         problems += request[_CONSENT_KEY].take_warnings()[:_MAX_WARNINGS_IN_HEADER]
     if problems:
@@ -210,11 +211,14 @@ async def require_same_user(request: web.Request, handler: Handler) -> web.Strea
     return await handler(request)
 
 
-@web.middleware
-async def _apply_consent(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def _apply_consent(services: Services, request: web.Request, handler: Handler) -> web.StreamResponse:
     words = frozenset(request.headers.get(CONSENT_HEADER, "").split())
     request[_CONSENT_KEY] = Consent(
-        can_ask="ask" in words, tokens=words, covers_all="all" in words, reads_as_prose="prose" in words
+        can_ask="ask" in words,
+        tokens=words,
+        covers_all="all" in words,
+        reads_as_prose="prose" in words,
+        stale_readers=None if "readers" in words else services.status.stale_readers_warning(),
     )
     with with_consent(request[_CONSENT_KEY]):
         return await handler(request)

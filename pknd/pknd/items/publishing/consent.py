@@ -39,6 +39,8 @@ class Consent:
     covers_all: bool = False
     reads_as_prose: bool = False
     """Whether the user overrules the lines of prose that look like a mark for private notes."""
+    stale_readers: str | None = None
+    """While sharing is paused: the sentence that names the readers, unless the user has agreed to them."""
     inputs: list[Input] = field(default_factory=list)
     refusal: ConsentMissing | None = None
     warnings: list[str] = field(default_factory=list)
@@ -56,6 +58,12 @@ _CONSENT = ContextVar[Consent]("CONSENT")
 
 def current_consent() -> Consent:
     return _CONSENT.get(None) or Consent()
+
+
+def check_readers_are_agreed() -> None:
+    """Refuse to share with the readers of a restored state, whom the user may have removed since."""
+    if (warning := current_consent().stale_readers) is not None:
+        raise DomainError(ErrorCode.UNCONFIRMED, f"nothing was shared: {warning}", NextStep(Step.REVIEW))
 
 
 def remember_input(content: ParsedContent, *, text: str | None = None, path: str | None = None) -> None:

@@ -40,11 +40,12 @@ from pknd.items.contents.payloads import PlannedPayload, plan_payload, reuse_pay
 from pknd.items.contents.stored_findings import words_of_remark
 from pknd.items.links.mentions import with_known_mentions, with_mentions
 from pknd.items.publishing.analysis import TextAnalysis, analyse_items
+from pknd.items.publishing.consent import check_readers_are_agreed
 from pknd.items.publishing.drafts import analysis_input_of, item_body
 from pknd.items.publishing.mails import find_sender, has_mail_words, sender_of_record
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import Precondition, retry_on_conflict
-from pknd.items.publishing.sharing_check import SharingCheck, has_own_words
+from pknd.items.publishing.sharing_check import SharingCheck, gives_new_words, has_own_words
 from pknd.items.publishing.storing import Commit, StoredRecords, write_large_blocks
 from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.publishing.version_body import BodyCompleter
@@ -306,6 +307,8 @@ class Publisher:
         drafts = [record for record in records if isinstance(record, UnsignedRecord)]
         if not preconditions:
             _require_edit_preconditions(versions)
+        if gives_new_words([version.draft for version in versions], drafts):
+            check_readers_are_agreed()
         for draft in filter(has_own_words, drafts):
             await asyncio.to_thread(self.sharing.check_remark, draft, keeps_metadata=self.keep_metadata)
         drafts = list(map(_with_mail_writer, drafts))

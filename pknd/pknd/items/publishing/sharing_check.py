@@ -11,7 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Comment
+from pkn_protocol.records.model import Comment, Share
 from pkn_protocol.records.suggestions import unpack_patch
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.audience import describe_guess
@@ -64,6 +64,17 @@ def has_own_words(draft: UnsignedRecord) -> bool:
     is_relayed = isinstance(body, Comment) and (body.speaker is not None or body.status is not None)
     is_exempt = is_relayed or draft.readers_of is not None
     return draft.origin is ContentOrigin.TYPED and not is_exempt and bool(words_of_remark(body))
+
+
+def gives_new_words(versions: Iterable[UnsignedVersion], others: Iterable[UnsignedRecord]) -> bool:
+    """Tell whether a commit gives other people anything. Taking something from them does not count."""
+    return any(
+        draft.audience != PRIVATE and draft.origin not in _KNOWN_ORIGINS and not draft.is_move_notice
+        for draft in versions
+    ) or any(
+        draft.audience != PRIVATE and (has_own_words(draft) or isinstance(draft.body, Share))
+        for draft in others
+    )
 
 
 class SharingCheck:
