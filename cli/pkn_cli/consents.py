@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 
 import click
 
@@ -12,6 +13,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.rare_hints import claim_notice
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_protocol.consents import CONSENTS
+from pkn_protocol.control.circles import FRIENDS_QUESTION, SET_FRIENDS, TEAM_LEARNS_FRIENDS, FriendsRequest
 from pkn_protocol.control.status import SET_SETTING, STATUS, OpenConsent, SettingRequest, Status
 
 
@@ -20,18 +22,25 @@ def ask_consents(app: App, status: Status | None = None, *, may_ask: bool = True
     # A script that reads the output may run on a terminal, and did not stop here before the upgrade.
     if not (may_ask and can_ask() and is_terminal(sys.stdout)):
         return
-    for consent in _list_open_consents(app, status):
+    consents, teams = _list_open_choices(app, status)
+    for consent in consents:
         if not consent.is_on:
             app.note(f"{consent.text} {consent.details}")
             is_on = click.confirm("Allow that?", err=True)
             app.client.call(SET_SETTING.of(consent.setting), SettingRequest(str(is_on).lower()))
             app.note(offer_opposite(consent.setting, is_on))
             claim_notice(app.home, consent.setting)
+    for team in teams:
+        app.note(f"{FRIENDS_QUESTION.format(team)} {TEAM_LEARNS_FRIENDS}")
+        is_on = click.confirm("Allow that?", err=True)
+        app.client.call(SET_FRIENDS.of(team), FriendsRequest(is_on))
+        app.note(f"To change it: {typed('team friends {} {}', team, 'off' if is_on else 'on')}")
 
 
 def note_consents(app: App, status: Status | None = None) -> None:
     """Mention each open consent once. Call it after the command's result."""
-    for consent in _list_open_consents(app, status):
+    consents, _ = _list_open_choices(app, status)
+    for consent in consents:
         if claim_notice(app.home, consent.setting):
             verb = "stop" if consent.is_on else "allow"
             app.note(f"{consent.text} More, and how to {verb} it: {typed('config get {}', consent.setting)}")
@@ -42,14 +51,19 @@ def offer_opposite(setting: str, is_on: bool) -> str:
     return f"To {verb} it: {typed('config set {} {}', setting, value)}"
 
 
-def _list_open_consents(app: App, status: Status | None) -> tuple[OpenConsent, ...]:
-    """List all open consents of `status`. Without it, fetch those that a new friend or team makes matter."""
+def _list_open_choices(app: App, status: Status | None) -> tuple[Sequence[OpenConsent], Sequence[str]]:
+    """List the open consents of `status`, and the teams that might get the user's friends.
+
+    Without `status`, fetch those that a new friend or team makes matter.
+    """
     if status is not None:
-        return status.consents
-    due = {setting for setting, consent in CONSENTS.items() if consent.occasion == "friend"}
+        return status.consents, status.teams_to_ask_about
+    if app.json:
+        return (), ()
     try:
-        consents = () if app.json else app.client.call(STATUS).consents
+        status = app.client.call(STATUS)
     except Failure:
         # A notice must not fail the command. The next command shows it.
-        return ()
-    return tuple(consent for consent in consents if consent.setting in due)
+        return (), ()
+    due = [consent for consent in status.consents if CONSENTS[consent.setting].occasion == "friend"]
+    return due, status.teams_to_ask_about

@@ -27,11 +27,11 @@ LEADS = Consent(
     device_topic="leads",
     default=True,
     occasion="friend",
-    label="Name my friends to friends and colleagues",
+    label="Name my friends to each other",
     question="May pkn name your friends to others, so that they find more notes offline?",
     notice="Your friends can find each other's public notes offline, "
-    "because pkn tells them and your small teams which of your friends publish.",
-    details="Your friends, and your colleagues in small teams, then learn which of your friends publish. "
+    "because pkn tells them which of your friends publish.",
+    details="Your friends, and small teams that you allow, then learn which of your friends publish. "
     "They keep those people's short public notes, and so find them while you are offline. "
     "pkn also names a reader to an author, if you know both and the reader has asked for it.",
 )

@@ -18,8 +18,7 @@ def untrust(app: App, person: str) -> None:
     They cannot read what you publish to trusted people from now on, but keep what they have. You no longer
     vouch for them. They keep the name that you gave them, until you give it to another person.
 
-    They no longer get your searches, even if a friend vouches for them, unless you share a team. The command
-    lists what still joins you.
+    They no longer get your searches, unless you share a team. The command lists what still joins you.
 
     Whatever you have left for them with a helper is withdrawn, and waits until you two meet.
 

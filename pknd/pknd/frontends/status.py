@@ -32,6 +32,8 @@ from pknd.network.peers.listing import fetching_status
 from pknd.network.wiring import NetworkServices
 from pknd.search_wiring import SearchServices
 from pknd.social.circles.teams.disputes import dispute_alerts
+from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.leads import teams_to_ask_about
 from pknd.social.wiring import SocialServices
 from pknd.storage.home_size import measure_home
 from pknd.storage.keys.words import fingerprint
@@ -101,6 +103,13 @@ class StatusReport(AlertList):
             is_on = consent in self._people.view.default_consents
             question = consent.question.format(helpers=join_with_and(parcels.helpers))
             yield OpenConsent(setting, is_on, consent.notice if is_on else question, consent.details)
+
+    async def teams_to_ask_about(self) -> tuple[str, ...]:
+        view = self._people.view
+        if self._env.store.is_damaged or not (view.circles and view.trusted):
+            return ()
+        teams = await self._env.store.read(lambda db: teams_to_ask_about(db, view))
+        return tuple(circle_label(view, team) for team in teams)
 
     async def is_dismissed(self, code: str) -> bool:
         return self._env.store.is_damaged or await self._env.store.read(NOTICE_READ[code].exists)
@@ -182,6 +191,7 @@ class StatusReport(AlertList):
             defaults=await self.exposing_defaults(),
             leads=await self._report_leads(),
             consents=tuple(self.open_consents()),
+            teams_to_ask_about=await self.teams_to_ask_about(),
             parcels=await self._report_parcels(),
             old_trust=self.stale_readers_warning(),
             meaning=await self._search.meaning.state(),

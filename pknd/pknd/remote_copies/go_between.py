@@ -192,9 +192,9 @@ class GoBetween:
         is_neighbour = asker in view.neighbours
         if not is_neighbour and copy_of(db, item) and not is_shared(db, item, in_public=True):
             return []
-        authors = view.neighbours if is_neighbour else view.trust_network
+        authors = view.neighbours if is_neighbour else view.authors_shown_to(asker)
         current = current_version(db, item)
-        if current and current.record.author in view.leads:
+        if current and (current.record.author in view.leads or is_shared(db, item, in_public=True)):
             authors |= {current.record.author}
         records = item_records(db, item, authors)
         if full_state and records and records[0].is_item:

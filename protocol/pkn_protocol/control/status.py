@@ -247,6 +247,8 @@ class Status:
     leads: LeadsState | None = None
     parcels: ParcelsState | None = field(default=None, kw_only=True)
     consents: tuple[OpenConsent, ...] = field(default=(), kw_only=True)
+    teams_to_ask_about: tuple[str, ...] = field(default=(), kw_only=True)
+    """The teams for which the user has yet to say whether they may learn of her friends. Until then, no."""
     holders: Holders | None = None
     """The readers who have not confirmed the deletions of the last 30 days."""
     memory_bytes: int | None = None

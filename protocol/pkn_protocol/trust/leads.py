@@ -68,13 +68,15 @@ class Partners:
     """The friends whom each partner has named to the user."""
     readers: Mapping[AuthorId, tuple[AuthorId, ...]] = field(default_factory=dict)
     """For each partner, the other partners who have asked to be named to her."""
+    untold: frozenset[AuthorId] = frozenset()
+    """The partners who get no list, because the user has not agreed to that for a common team."""
 
     def friends_named_to(self, person: AuthorId) -> tuple[AuthorId, ...]:
         """Return the friends and readers whom the user names to a person, in ascending order.
 
-        The result is empty unless the person is a partner.
+        The result is empty unless the person is a partner who gets a list.
         """
-        if person not in self.people:
+        if person not in self.people or person in self.untold:
             return ()
         named = dict.fromkeys((*self.own_friends, *self.readers.get(person, ())))
         named.pop(person, None)

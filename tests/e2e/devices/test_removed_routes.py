@@ -34,6 +34,7 @@ API_EXCEPTIONS = {
         phones.PAIR_PHONE phones.UNPAIR_PHONE review.RESUME status.CLOSE_BROWSER status.OPEN_BROWSER
         status.RECOVERY_WORDS backups.CHECK_WORDS status.SET_SETTING status.SHUT_DOWN status.UNSET_SETTING""",
     "it changes a list or a mark that no other person sees": """
+        circles.SET_FRIENDS
         circles.SET_SEARCHES drafts.DISCARD_DRAFT feeds.MARK_ENTRIES looking.KEEP_LOOKING looking.OPEN_SEARCH
         looking.STOP_LOOKING news.BEGIN_WATCHING news.END_WATCHING news.MARK_SEEN news.REMOVE_WATCH
         news.SAVE_WATCH questions.SKIP questions.UNSKIP shelf.SET_FAVOURITE shelf.UNSET_FAVOURITE
@@ -54,6 +55,7 @@ FORM_EXCEPTIONS = {
         /recognition /restore/cancel /restore/file /restore/state /restore/{way} /review /tor
         /backup/copied /backup/later /backup/words /machine/parcels""",
     "it changes a list, a mark or a draft that no other person sees": """
+        /circles/friends
         /circles/searches /drafts/discard /drafts/save /entries /items/{item}/favourite /items/{item}/unsent
         /looking /looking/{number}/remove /news/seen /searches /searches/{name}/remove /watched
         /search/scope /search/wider""",

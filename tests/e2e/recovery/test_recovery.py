@@ -60,7 +60,7 @@ def test_a_person_who_lost_the_machine_comes_back_by_words_and_friends(two: tupl
         assert ada.pkn(*up, text=words)["id"] == me
         ada.connect(ben)
         wait_for("Ada's texts to come back", lambda: here(ada) == OF_ADA)
-        ada.publish("# Cellar\n\nQuince jelly, shelf two.")
+        ada.publish("# Cellar\n\nQuince jelly, shelf two.", "--yes")
         ben.publish("# Reply\n\nQuince is a pome.")
         wait_for("Ben to have the new one", lambda: "Cellar" in here(ben))
         wait_for("Ada to have Ben's", lambda: "Reply" in here(ada))
@@ -104,7 +104,7 @@ def test_a_backup_brings_everything_back_and_friends_what_is_newer(
     quiet = ada.run("backup", str(backup))
     assert (quiet.returncode, quiet.stdout, quiet.stderr) == (0, "", "")
     assert backup.stat().st_mode & 0o777 == 0o600
-    ada.publish("# Cellar\n\nQuince jelly, shelf two.")
+    ada.publish("# Cellar\n\nQuince jelly, shelf two.", "--yes")
     wait_for("Ben to have the new one", lambda: "Cellar" in here(ben))
     refused = ada.run("restore", str(backup))
     assert refused.returncode == 1 and "stop your daemon first" in refused.stderr

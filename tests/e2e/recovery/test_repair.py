@@ -65,7 +65,7 @@ def test_the_advice_repairs_a_home_and_starts_the_daemon_as_it_was(tmp_path: Pat
             assert status["items"] >= TEXTS // 2
             assert [address.rpartition(":")[0] for address in status["listen"]] == ["127.0.0.1"]
             assert anna.pkn("config", "get", "mdns")["value"] == "false"
-            anna.publish("Lingonberry")
+            anna.publish("Lingonberry", "--yes")
             again = json.loads(anna.run("repair", "--json").stdout)
             assert (again["repaired"], again["problem"]) == (False, None)
         finally:

@@ -454,7 +454,7 @@ def test_a_recovered_founder_shuts_her_lost_computer_out(computers: Computers, h
     await_page(anna, "Handbook")
     anna.pkn("device", "remove", device, "--force", "--yes", text=words)
     await_log(bruno)
-    write(anna, "Afterwards")
+    anna.publish("# Afterwards\n\nAll about it.", "--to", "aero", "--yes")
     await_page(bruno, "Afterwards")
     resume(anna)
     assert members(anna) == members(bruno) == {"Bruno"}

@@ -480,6 +480,7 @@ def _bind_people_routes(router: Router, services: Services) -> None:
     bind(circles.DELETE_CIRCLE, services.social.circles.delete)
     bind(circles.LEAVE_CIRCLE, services.social.circles.leave)
     bind(circles.SET_SEARCHES, services.social.circles.set_searches)
+    bind(circles.SET_FRIENDS, services.social.circles.set_friends)
     bind(circles.JOIN_CIRCLE, services.social.circles.join)
     bind(circles.CONTINUE_CIRCLE, services.social.circles.continue_circle)
 

@@ -67,6 +67,7 @@ _RUNNING_THIS_COMPUTER = (
     status.UNSET_SETTING,
 )
 _PERSONAL_LISTS = (
+    circles.SET_FRIENDS,
     circles.SET_SEARCHES,
     drafts.DISCARD_DRAFT,
     feeds.MARK_ENTRIES,

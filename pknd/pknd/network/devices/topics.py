@@ -37,6 +37,7 @@ from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch
 from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
+    GIVES_FRIENDS_TO_TEAM,
     KEEPS_PAST,
     MEMBER_ELSEWHERE,
     ON_BY_DEFAULT,
@@ -193,12 +194,16 @@ def _write_participation(db: sqlite3.Connection, keys: Keys, name: str, value: b
     MEMBER_ELSEWHERE.of(name).put(db, value == b"in")
 
 
-def _read_team_search_flags(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {team: b"on" if is_on else b"off" for team, is_on in SENDS_QUERIES_TO_TEAM.members(db).items()}
+def _team_switch_topic(switch: StoredSetting[bool]) -> Topic:
+    """Make the topic of a choice that is on or off for each team."""
 
+    def read(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+        return {team: b"on" if is_on else b"off" for team, is_on in switch.members(db).items()}
 
-def _write_team_search_flag(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    SENDS_QUERIES_TO_TEAM.of(name).put(db, value == b"on")
+    def write(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+        switch.of(name).put(db, value == b"on")
+
+    return Topic(read, write)
 
 
 def _read_teams_of_two(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -463,7 +468,8 @@ TOPICS: Mapping[str, Topic] = {
     "chosen": Topic(_read_chosen_petnames, _write_chosen_petname),
     "circle": Topic(_read_circle_choices, _write_circle_choice),
     "member": Topic(_read_participations, _write_participation),
-    "searches": Topic(_read_team_search_flags, _write_team_search_flag),
+    "searches": _team_switch_topic(SENDS_QUERIES_TO_TEAM),
+    "friends": _team_switch_topic(GIVES_FRIENDS_TO_TEAM),
     "pair": Topic(_read_teams_of_two, _write_team_of_two),
     "skipped": Topic(_read_skipped_questions, _write_skipped_question, can_unset=True),
     **{consent.device_topic: _default_topic(flag) for consent, flag in ON_BY_DEFAULT.items()},

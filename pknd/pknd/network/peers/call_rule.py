@@ -43,7 +43,7 @@ def call_scope(
         return CallScope.ANYWHERE
     if author in view.untrusted or author in view.all_time_colleagues or author in view.past_shared_circles:
         return CallScope.WHERE_ANNOUNCED
-    if author in view.trust_network or author in introducers:
+    if author in introducers:
         return CallScope.ANYWHERE
     return CallScope.HERE_OR_GIVEN
 

@@ -127,15 +127,15 @@ class Forwarder:
 
         Peers that know other authors than the user does come first.
 
-        A stranger's query is not forwarded, or any stranger could send queries to all of the user's peers. No
-        query is forwarded to colleagues, because their public items are stored locally, and the asker did not
-        choose to ask them.
+        A stranger's query is not forwarded, or any stranger could send queries to all of the user's peers. A
+        colleague's needs her yes, since the answers show her friends. No query is forwarded to colleagues,
+        because their public items are stored locally, and the asker did not choose to ask them.
         """
         view = self._people.view
         seen_hashes = set(ask.seen)
         if (
             ask.hops <= 0
-            or connection.peer.author not in view.neighbours
+            or connection.peer.author not in view.confidants
             or not self._seen_queries.is_new(ask.query_id)
         ):
             return ()

@@ -54,7 +54,7 @@ class Recipients:
         has_quotes = '"' in query_text
         likely_connections = []
         for connection in self.peers.values():
-            is_only_colleague = connection.peer.author in self._view.circle_only_people
+            is_only_colleague = connection.peer.author in self._view.mere_colleagues
             if not is_only_colleague or self._may_have_new_items(connection) or has_quotes:
                 likely_connections.append(connection)
         return self._peer_names(likely_connections)
@@ -77,7 +77,7 @@ class Recipients:
                 silences=0 if fan_out.is_worth_waiting_for(connection) else 1,
                 confirms=author in confirming_authors,
                 knows_others=self._knows_others(connection),
-                colleague=author in self._view.circle_only_people,
+                colleague=author in self._view.mere_colleagues,
             )
             candidates.append(candidate)
         return candidates
@@ -90,7 +90,7 @@ class Recipients:
         connected = {connection.peer.author for connection in self.peers.values()}
         colleagues = self._colleagues_to_report(asked_people)
         offline = {person for person in view.trusted - connected if self._may_ask(person)}
-        unasked = connected - asked_people - view.circle_only_people
+        unasked = connected - asked_people - view.mere_colleagues
         unasked -= self._people_with_nothing_new() & {
             connection.peer.author
             for device, connection in self.peers.items()
@@ -175,7 +175,7 @@ class Recipients:
         """Return the people who get queries only as colleagues. A search within an audience reports none."""
         if self._readers is not None:
             return set()
-        return (self._view.queried_colleagues | asked) & self._view.circle_only_people
+        return (self._view.queried_colleagues | asked) & self._view.mere_colleagues
 
     def _people_with_nothing_new(self) -> set[AuthorId]:
         return {
@@ -195,7 +195,7 @@ class Recipients:
                 continue
             if team.id in view.teams_of_two or followed_team(team):
                 continue
-            if not view.circle_only_people.isdisjoint(view.members(team.id)):
+            if not view.mere_colleagues.isdisjoint(view.members(team.id)):
                 labels.append(circle_label(view, team))
         return tuple(labels)
 

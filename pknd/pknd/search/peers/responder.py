@@ -118,6 +118,7 @@ class Responder:
         leads: Collection[AuthorId] = ()
         if view.leads and _may_include_leads(view, asker, ask):
             leads = view.leads
+        authors = view.authors_shown_to(asker)
 
         def is_readable(group: DocumentGroup) -> bool:
             is_public = not group.scope
@@ -125,7 +126,9 @@ class Responder:
                 return True
             if ask.public and not is_public:
                 return False
-            return asker_may_see_scope(group.scope) and _may_read(view, asker, group)
+            return (
+                group.author in authors and asker_may_see_scope(group.scope) and _may_read(view, asker, group)
+            )
 
         catalogue = self._matcher_factory.catalogue
         readable_docs = catalogue.readable_subset(db, is_readable)
@@ -181,7 +184,7 @@ def answer_query(
 
 def _may_include_leads(view: PeopleView, asker: AuthorId, ask: m.Ask) -> bool:
     """Tell whether leads' summaries may answer a query. They lack word order, so they match no phrases."""
-    if asker not in view.neighbours or ask.public or ask.phrases or ask.excluded_phrases:
+    if asker not in view.confidants or ask.public or ask.phrases or ask.excluded_phrases:
         return False
     return not has_phrase(_text_of_query(ask))
 
@@ -197,20 +200,12 @@ def _merge_second_reply_hits(
 
 def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
     """Tell whether a group of documents may appear in answers to `asker`, who has the group's key."""
-    author = group.author
     audience = group.audience or ""
     # A former reader has the old key, under which recognised words may still arrive.
     if audience in view.circles and asker not in view.members(audience):
         return False
-    is_own_friends_only = audience == TRUSTED and author == view.me
-    if is_own_friends_only and asker != view.me and asker not in view.trusted:
-        return False
-    if author == asker:
-        return True
-    if asker in view.neighbours:
-        return author in view.neighbours
-    # A stranger must not learn who the user's colleagues are.
-    return author in view.trust_network
+    is_own_friends_only = audience == TRUSTED and group.author == view.me
+    return not is_own_friends_only or asker == view.me or asker in view.trusted
 
 
 def _text_of_query(ask: m.Ask) -> str:

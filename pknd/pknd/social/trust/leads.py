@@ -12,7 +12,7 @@ from dataclasses import replace
 from pkn_protocol.consents import LEADS
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.sections import followed_team
-from pkn_protocol.teams.team import readers_of
+from pkn_protocol.teams.team import AnyCircle, readers_of
 from pkn_protocol.trust.leads import MAX_PARTNER_TEAM_SIZE, Partners, current_lead_lists, leads_disk_budget
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.discussion.tellers import owners_told_by
@@ -80,10 +80,24 @@ def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
         for person in view.blocked | view.untrusted
     }
     own_friends = friends_given_as_leads(db, view, give_leads)
-    partners = Partners(partner_ids, own_friends, leads_by_partner, readers_to_name(db, view, give_leads))
+    readers = readers_to_name(db, view, give_leads)
+    partners = Partners(partner_ids, own_friends, leads_by_partner, readers, partner_ids - view.confidants)
     return replace(
         view, partners=partners, leads=partners.leads(view.known_people), refused_leads=refused_leads
     )
+
+
+def teams_to_ask_about(db: sqlite3.Connection, view: PeopleView) -> list[AnyCircle]:
+    """List the teams for which the user has yet to say whether they get her friends, if that matters now."""
+    undecided = [
+        team
+        for team in view.circles.values()
+        if team.id not in view.friend_sharing
+        and not (followed_team(team) or team.id in view.teams_of_two)
+        and not view.readers(team.id) <= view.confidants
+    ]
+    publishing = set(people_with_public_items(db, view.trusted)) if undecided else set()
+    return [team for team in undecided if not publishing <= view.members(team.id)]
 
 
 def lead_quota(view: PeopleView, max_disk: int) -> LeadQuota:

@@ -34,6 +34,7 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.records.admission.removed_devices import removals_by_device
 from pknd.storage.store.settings import (
+    GIVES_FRIENDS_TO_TEAM,
     ON_BY_DEFAULT,
     SENDS_QUERIES_TO_TEAM,
     TEAM_OF_TWO,
@@ -124,6 +125,8 @@ class PeopleView:
 
     A team has no entry until the user has decided.
     """
+    friend_sharing: Mapping[str, bool] = field(default_factory=dict)
+    """By team id, whether the team may learn of the user's friends. It has no entry until she has decided."""
     introduction_teams: frozenset[str] = frozenset()
     """Ids of the teams that were created as a team of two, when two people were introduced to each other."""
     claims: Mapping[AuthorId, Claims] = field(default_factory=dict)
@@ -397,7 +400,8 @@ class PeopleView:
     def may_ask(self, person: AuthorId, scope: Scope) -> bool:
         """Tell whether a person may get the words of a search. This is the one rule of whom pkn asks.
 
-        A team that gets the user's searches outweighs an untrust, but a friend's vouch does not.
+        A team that gets the user's searches outweighs an untrust. A person whom a friend vouches for gets
+        them from that friend, without the user's name.
         """
         if scope is Scope.LOCAL or person in self.blocked:
             return False
@@ -405,7 +409,27 @@ class PeopleView:
             return True
         if scope is Scope.TEAMS or person in self.untrusted:
             return False
-        return scope is Scope.EVERYONE or person in self.trust_network
+        return scope is Scope.EVERYONE or person in self.trusted
+
+    @cached_property
+    def mere_colleagues(self) -> frozenset[AuthorId]:
+        """The members of the user's circles whom she does not trust herself."""
+        return self.friends_and_colleagues - self.trusted - {self.me}
+
+    @cached_property
+    def confidants(self) -> frozenset[AuthorId]:
+        """The people who may learn of the user's friends. A colleague needs her yes to a common team."""
+        colleagues = (self.readers(team) for team in self.circles if self.friend_sharing.get(team))
+        return (self.trust_network - self.mere_colleagues).union(*colleagues)
+
+    def authors_shown_to(self, asker: AuthorId) -> frozenset[AuthorId]:
+        """Return the authors whose items may answer a person's search, which tells whom the user knows."""
+        if asker in self.confidants:
+            return self.neighbours
+        if asker not in self.neighbours:
+            return frozenset((self.me, asker))
+        common_teams = (people for people in self.colleagues.values() if asker in people)
+        return self.circle_only_people.union({self.me}, *common_teams)
 
     @cached_property
     def neighbours(self) -> frozenset[AuthorId]:
@@ -492,6 +516,7 @@ def read_view(
         stale_members=stale_members,
         left_circles=left_circles,
         queried_teams=SENDS_QUERIES_TO_TEAM.members(db),
+        friend_sharing=GIVES_FRIENDS_TO_TEAM.members(db),
         default_consents=frozenset(consent for consent, flag in ON_BY_DEFAULT.items() if flag.exists(db)),
         introduction_teams=frozenset(TEAM_OF_TWO.members(db)),
         past_shared_circles=_past_shared_circles(db, me, left_circles.values()),

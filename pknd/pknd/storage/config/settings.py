@@ -382,8 +382,8 @@ SETTINGS: dict[str, SettingRule] = {
         "one of local, teams, horizon",
         'search_scope = "local"',
         "Who gets the words of a search, unless it names a scope. With local, nobody. With teams, the "
-        "colleagues in teams that get your searches. With horizon, also your friends and those whom they "
-        "vouch for, who forward the words without your name.",
+        "colleagues in teams that get your searches. With horizon, also your friends, "
+        "who forward the words without your name.",
     ),
     **{
         setting: SettingRule(

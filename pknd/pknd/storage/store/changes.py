@@ -16,6 +16,7 @@ from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
     DEVICE_NAME,
     FORGOTTEN_CHANGE,
+    GIVES_FRIENDS_TO_TEAM,
     KEEPS_PAST,
     OWNER_SQL,
     SENDS_QUERIES_TO_TEAM,
@@ -193,6 +194,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
             f"INSERT ON setting WHEN new.key GLOB '{family}*'"
             for family in (
                 SENDS_QUERIES_TO_TEAM.key,
+                GIVES_FRIENDS_TO_TEAM.key,
                 CIRCLE_CHOICE.key,
                 DEVICE_NAME.key,
                 FORGOTTEN_CHANGE.key,

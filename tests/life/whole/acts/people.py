@@ -216,6 +216,7 @@ def leave_team(life: Life, at: Computer) -> None:
 def change_team_settings(life: Life, at: Computer) -> None:
     name, _ = _pick_own_team(life, at)
     life.send(at, "PUT", f"circles/{name}/searches", on=life.maybe(0.7))
+    life.send(at, "PUT", f"circles/{name}/friends", on=True)
     life.send(at, "POST", f"circles/{name}/unlink")
 
 

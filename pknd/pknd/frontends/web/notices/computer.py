@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from urllib.parse import urlencode
 
 from aiohttp import web
 
 from pkn_protocol.alerts import AlertKind, Urgency, urgency_of, without_problems
 from pkn_protocol.consents import CONSENTS
+from pkn_protocol.control.circles import FRIENDS_QUESTION, TEAM_LEARNS_FRIENDS
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
 from pkn_protocol.control.status import NEWER_RELEASE, Alert, OpenConsent, OpenDefault
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -97,7 +99,19 @@ async def _privacy_notices(context: WebContext) -> list[PageNotice]:
     occasions = ("helper", "friend") if context.social.people.view.trusted else ("helper",)
     due = (consent for consent in status.open_consents() if CONSENTS[consent.setting].occasion in occasions)
     notices += map(_consent_notice, due)
-    return [notice for notice in notices if not await status.is_dismissed(notice.code)]
+    notices = [notice for notice in notices if not await status.is_dismissed(notice.code)]
+    return [*notices, *map(_friends_notice, await status.teams_to_ask_about())]
+
+
+def _friends_notice(team: str) -> PageNotice:
+    return PageNotice(
+        "friends",
+        Urgency.DECISION,
+        FRIENDS_QUESTION.format(team),
+        explanation=TEAM_LEARNS_FRIENDS,
+        answers=(Answer("No", "on", "no"), Answer("Yes", "on", "yes")),
+        answer_address=f"/circles/friends?{urlencode({'name': team})}",
+    )
 
 
 def _defaults_notice(defaults: Sequence[OpenDefault]) -> PageNotice:

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
-from pkn_protocol.control.circles import SearchesRequest
+from pkn_protocol.control.circles import FriendsRequest, SearchesRequest
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.meaning import MODEL_BYTES
@@ -76,6 +76,7 @@ def routes() -> list[WebRoute]:
         post("/searches", _save_search, phone=True, when_removed=True),
         post("/searches/{name}/remove", _remove_saved_search, phone=True, when_removed=True),
         post("/circles/searches", _set_team_searches, when_removed=True),
+        post("/circles/friends", _set_team_friends, when_removed=True),
         get("/tags", _show_tags, phone=True),
         get("/who", _show_experts, phone=True),
     ]
@@ -227,6 +228,17 @@ async def _save_search(request: web.Request) -> web.StreamResponse:
     name = re.sub("^-", "NOT ", words)[: WATCH_NAME_CHARS - len(suffix)] + suffix
     await context.search.news.save_search(name, filters.applied_to(WatchRequest(words)))
     return redirect_to("/watched#searches")
+
+
+async def _set_team_friends(request: web.Request) -> web.StreamResponse:
+    """Set whether a team learns of the user's friends. A notice on Home names the team in its address."""
+    context = request.app[CONTEXT]
+    fields = await context.read_form(request)
+    choice = FriendsRequest(form_field(fields, "on") == "yes")
+    team = await context.social.circles.set_friends(
+        request.query.get("name") or form_field(fields, "name"), choice
+    )
+    return redirect_to("/" if request.query else f"/circle/people?{urlencode({'name': team.name})}#friends")
 
 
 async def _set_team_searches(request: web.Request) -> web.StreamResponse:

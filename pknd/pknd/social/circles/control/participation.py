@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.channel.messages import JoinState, Seat
-from pkn_protocol.control.circles import Circle, CircleRequest, SearchesRequest
+from pkn_protocol.control.circles import Circle, CircleRequest, FriendsRequest, SearchesRequest
 from pkn_protocol.control.errors import Candidate
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
@@ -40,7 +40,7 @@ from pknd.social.circles.teams.team_membership import (
 from pknd.social.trust.audiences import find_circle, full_circle_name, match_circles
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.settings import SENDS_QUERIES_TO_TEAM
+from pknd.storage.store.settings import GIVES_FRIENDS_TO_TEAM, SENDS_QUERIES_TO_TEAM, Setting
 from pknd.storage.store.social.circles import circle_choices, opt_into_circle, set_circle_choice
 from pknd.storage.store.social.teams import known_circle, known_circles
 
@@ -182,10 +182,17 @@ class ParticipationCommands(CircleCommands):
 
     async def set_searches(self, ref: str, request: SearchesRequest) -> Circle:
         """Choose whether the user's queries go to a team's members."""
+        return await self._set_switch(SENDS_QUERIES_TO_TEAM, ref, is_on=request.on)
+
+    async def set_friends(self, ref: str, request: FriendsRequest) -> Circle:
+        """Choose whether a team's members may learn of the user's friends."""
+        return await self._set_switch(GIVES_FRIENDS_TO_TEAM, ref, is_on=request.on)
+
+    async def _set_switch(self, switch: Setting[bool], ref: str, *, is_on: bool) -> Circle:
         circle = find_circle(self._people.view, ref)
         if followed_team(circle):
             raise conflict_error(f"{circle.name} is a section, and follows its team", "name the team instead")
-        await self._env.store.write(lambda db: SENDS_QUERIES_TO_TEAM.of(circle.id).put(db, request.on))
+        await self._env.store.write(lambda db: switch.of(circle.id).put(db, is_on))
         await self._people.on_circles_changed(())
         return await self.describe_latest(circle)
 
