@@ -48,6 +48,23 @@ TRIED: dict[str, Any] = {
         ({".env": "DB_PASSWORD=Tr0ub4dor-x91\n"}, ("import", "{folder}", "--all", *FOR_FRIENDS))
     ],
 }
+PRIVATELY = ("--to", "private")
+# The same for questions on what the home has already: the commands before, and the one that asks.
+TRIED_LATER: dict[str, Any] = {
+    "readers._ask": ([("publish", "{file}", *PRIVATELY)], ("move", "Note", *FOR_FRIENDS)),
+    "folder_readers.change_folder_readers": (
+        [("import", "{folder}", *PRIVATELY, "--folder", "notes")],
+        ("move", "notes/", *FOR_FRIENDS),
+    ),
+    "confirmation._send_confirming_if_refused": (
+        [("publish", "{file}", *PRIVATELY)],
+        ("publish", "{file}", "--to", "public"),
+    ),
+    "team_offer.ask_for_team": ([("team", "new", "aero")], ("publish", "{file}")),
+    "trust_preview.offer_to_make_private": ([("publish", "{file}", *FOR_FRIENDS)], ("invite",)),
+}
+# Enter agrees to these, since they complete what she has just asked for. A script shares less.
+ENTER_AGREES = {"commands.ask.ask", "commenting._confirm", "note_pictures.ask_to_attach"}
 # The other questions on readers, and what becomes of each where nobody can be asked.
 OTHERS_ON_READERS = {
     "commands.ask.ask": "the question is not passed on",
@@ -60,20 +77,15 @@ OTHERS_ON_READERS = {
     "commenting._confirm": "the remark is not passed on",
     "commenting.ask_consent_to_tell": "nobody is told",
     "commenting.send_remark": "refused",
-    "confirmation._send_confirming_if_refused": "refused",
     "consents.ask_consents": "the setting stays off",
     "continued_items.ask_to_continue": "no colleague's item is continued",
     "enclosing._choose_readers": "only the asker gets it",
     "enclosing.answer_with_note": "refused",
     "folder_names.ask_to_show_folder_names": "the names stay hidden",
-    "folder_readers.change_folder_readers": "refused",
     "note_pictures.ask_to_attach": "no picture is attached",
     "note_pictures.attach_pictures": "no picture gets more readers",
-    "readers._ask": "refused",
     "sharing_review._run_review_round": "sharing stays paused",
-    "sharing_review.confirm_old_trust": "the command goes on with a warning, although Enter would stop it",
-    "team_offer.ask_for_team": "no team gets it",
-    "trust_preview.offer_to_make_private": "the items keep their readers",
+    "sharing_review.confirm_old_trust": "refused",
 }
 NOT_ON_READERS = [
     "commands.backup._read_passphrase",
@@ -142,7 +154,8 @@ def press_enter(person, *words):
     return [text for text in shown if text not in plan_questions]
 
 
-def list_asking_functions():
+def list_questions():
+    """Yield the function of each question, and whether Enter says yes to it."""
     package = Path(pkn_cli.__file__).parent
     for path in package.rglob("*.py"):
         module = ".".join(path.relative_to(package).with_suffix("").parts)
@@ -152,13 +165,38 @@ def list_asking_functions():
                 if isinstance(function, ast.FunctionDef)
                 else []
             )
-            if {ast.unparse(call.func) for call in calls} & {"click.confirm", "click.prompt", "confirm"}:
-                yield f"{module}.{function.name}"  # type: ignore[attr-defined]
+            for call in calls:
+                if ast.unparse(call.func) in ("click.confirm", "click.prompt", "confirm"):
+                    yield f"{module}.{function.name}", "default=True" in ast.unparse(call)  # type: ignore[attr-defined]
 
 
 def test_every_question_is_known():
     """Put a new question on readers into `TRIED`, or say here what a script gets."""
-    assert set(list_asking_functions()) == {*TRIED, *OTHERS_ON_READERS, *NOT_ON_READERS}
+    questions = list(list_questions())
+    assert {name for name, _ in questions} == {*TRIED, *TRIED_LATER, *OTHERS_ON_READERS, *NOT_ON_READERS}
+    assert {name for name, agrees in questions if agrees and name not in NOT_ON_READERS} == ENTER_AGREES
+
+
+@pytest.mark.parametrize("question", TRIED_LATER)
+def test_a_script_gets_what_enter_gives(tmp_path, question):
+    earlier, asking = TRIED_LATER[question]
+    outcomes = []
+    for way in ("enter", "script"):
+        folder = write(tmp_path / way, NOTE)
+        with running(person := InsideNode(f"Bea-{way}", tmp_path)):
+            *before, last = (
+                [word.format(folder=folder, file=folder / "note.md") for word in words]
+                for words in (*earlier, asking)
+            )
+            for words in before:
+                person.pkn(*words)
+            first = audiences(person)
+            if way == "enter":
+                assert press_enter(person, *last)
+            else:
+                person.run(*last)
+            outcomes.append(audiences(person))
+    assert outcomes[0] == outcomes[1] == (first or {"Note": "trusted"})
 
 
 @pytest.mark.parametrize(("files", "words"), [case for cases in TRIED.values() for case in cases])
