@@ -129,15 +129,17 @@ class QueryState:
             cid: RankedHit(self.records[cid], cid in self.confirmed, rank) for cid, rank in self.ranks.items()
         }
 
-    def unconfirmed_authors(self, limit: int) -> set[AuthorId]:
-        """Return the authors of the top `limit` hits that are not yet known to match the quoted phrases.
+    def confirming_people(self, limit: int, introducers: Mapping[AuthorId, AuthorId]) -> set[AuthorId]:
+        """Return who can confirm the quoted phrases for those of the top `limit` hits that still need it.
 
+        These are their authors, and the friends through whom a vouched author gets the query.
         This runs on the event loop each time a peer answers.
         """
         if not (self.query.phrases or self.query.excluded_phrases):
             return set()
         best = nsmallest(limit, self.ranks, key=lambda cid: (-self.ranks[cid].score, cid))
-        return {self.records[cid].record.author for cid in best if cid not in self.confirmed}
+        authors = {self.records[cid].record.author for cid in best if cid not in self.confirmed}
+        return authors | {introducers[author] for author in authors if author in introducers}
 
     def is_good(self, db: sqlite3.Connection, cid: Cid) -> bool:
         """Tell whether a hit has all the words together, or may answer as a note may answer a question."""

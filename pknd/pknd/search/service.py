@@ -319,7 +319,7 @@ class Queries:
         if part.hits:
             run.shown = None
         scores = await self.merge_answer(state, part, connection)
-        planner.confirm(state.unconfirmed_authors(planner.limit))
+        planner.confirm(state.confirming_people(planner.limit, self._people.view.introducers))
         return planner.answered(device, scores, now, more=part.has_more)
 
     async def _undo_wrong_corrections(self, run: _QueryRun) -> None:

@@ -163,7 +163,7 @@ def test_a_vouch_does_not_outweigh_an_untrust_but_a_team_does(triangle, queries)
     anna.pkn("team", "searches", "works", "on")
     anna.pkn("trust", sam.id, "Sam", "--yes")
     assert "Sam may still get your searches, as a colleague in works" in said(anna, "untrust", "Sam")
-    assert "Sam" in anna.pkn("query", '"tax lawyer"')["asked"]
+    assert anna.pkn("query", '"tax lawyer"')["colleagues"] == 1
 
 
 @pytest.mark.parametrize("audience", ["trusted", "public"])

@@ -108,6 +108,7 @@ def test_everybody_can_say_no(four, chromium):
 
 
 def test_a_phone_shows_results_first_and_folds_the_filters(four, chromium):
+    four[1].pkn("team", "friends", "works", "on")
     four[3].publish(NOTE, "--to", "public")
     four[2].stop()
     settle()

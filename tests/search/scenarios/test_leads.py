@@ -326,6 +326,7 @@ def test_colleagues_give_leads_but_readers_get_none_and_colleagues_are_not_named
     with running(*people):
         link(carla, bea)
         carla.pkn("team", "new", "lab")
+        carla.pkn("team", "friends", "lab", "on")
         anna.pkn("join", carla.run("invite", "--team", "lab").stdout.strip())
         guest.pkn("join", carla.run("invite", "--team", "lab", "--reader").stdout.strip())
         publish(bea)

@@ -138,10 +138,9 @@ def test_a_holder_that_has_much_to_read_is_waited_for_to_confirm_a_phrase(tmp_pa
         # More than is fetched unasked of a friend's friend.
         much = "Filler and more filler. " * 12_000
         ben.publish(f"# Tunnels\n\n{much}\nA laminar boundary layer.", "--to", "public")
-        for other in (ben, cal):
-            ann.connect(other)
-        trust_each_other(ann, cal)
-        cal.trust(ben)
+        for other in (ben, ann):
+            cal.connect(other)
+            trust_each_other(cal, other)
         cal.pkn("vouch", "Ben")
         settle()
         assert [hit["distance"] for hit in ann.query("laminar", "--local")] == [2]

@@ -61,8 +61,7 @@ class Recipients:
 
     def candidates(self, state: QueryState, limit: int, fan_out: QueryFanOut) -> list[PeerCandidate]:
         """Describe each peer by the facts that decide whether and when it is asked."""
-        # These authors have the missing texts, so they can confirm the quoted phrases.
-        confirming_authors = state.unconfirmed_authors(limit)
+        confirming_people = state.confirming_people(limit, self._view.introducers)
         score_by_author = _sum_scores_by_author(state)
         candidates = []
         for device, connection in self.peers.items():
@@ -75,7 +74,7 @@ class Recipients:
                 unknown=self._may_have_new_items(connection),
                 rtt_ms=connection.rtt_ms,
                 silences=0 if fan_out.is_worth_waiting_for(connection) else 1,
-                confirms=author in confirming_authors,
+                confirms=author in confirming_people,
                 knows_others=self._knows_others(connection),
                 colleague=author in self._view.mere_colleagues,
             )

@@ -24,7 +24,7 @@ CALLS = {
     "friend": EVERYWHERE,
     "colleague": EVERYWHERE,
     "untrusted colleague": EVERYWHERE,
-    "vouched": EVERYWHERE,
+    "vouched": {"announced", "met", "typed", "invited"},
     "introducer": EVERYWHERE,
     "uninformed admin": EVERYWHERE,
     "stranger": {"announced", "met", "typed", "invited"},

@@ -39,15 +39,15 @@ def test_those_who_wrote_what_is_not_confirmed_among_the_best_are_waited_for(
     anna: Person, bruno: Person, chiara: Person
 ) -> None:
     found = findings('"wing of a swift"', [anna, bruno, chiara], {1})
-    assert found.unconfirmed_authors(3) == {anna.author, chiara.author}
-    assert found.unconfirmed_authors(2) == {anna.author}
+    assert found.confirming_people(3, {}) == {anna.author, chiara.author}
+    assert found.confirming_people(2, {}) == {anna.author}
 
 
 @pytest.mark.parametrize(("text", "waited_for"), [("wing swift", False), ('wing -"of a crane"', True)])
 def test_without_phrases_nobody_is_waited_for_whatever_answers_say(
     text: str, waited_for: bool, anna: Person
 ) -> None:
-    assert findings(text, [anna], set()).unconfirmed_authors(10) == ({anna.author} if waited_for else set())
+    assert findings(text, [anna], set()).confirming_people(10, {}) == ({anna.author} if waited_for else set())
 
 
 def test_texts_are_read_only_for_the_passages_that_are_shown(
