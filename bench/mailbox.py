@@ -68,7 +68,7 @@ def _found_team(anna: Node, readers: list[Node], pages: Path, drive: Path) -> st
     with running(anna):
         anna.listen = anna.address
         anna.pkn("team", "new", "aero")
-        link = str(anna.pkn("invite", "--team", "aero")["invitation"])
+        link = str(anna.pkn("invite", "--team", "aero", "--uses", "500")["invitation"])
         with running(*readers):
             for reader in readers:
                 reader.control.call(JOIN, JoinRequest(link))

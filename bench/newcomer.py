@@ -44,7 +44,7 @@ def run() -> Iterator[Figure]:
             with running(anna, bruno):
                 anna.pkn("circle", "new", "aero")
                 imports.append(import_folder(anna, folder / "notes", "aero"))
-                link = anna.pkn("invite", "--circle", "aero")["invitation"]
+                link = anna.pkn("invite", "--circle", "aero", "--uses", "500")["invitation"]
                 wait_until_idle(anna)
                 days.append(_first_day(bruno, link, NOTES, questions(documents, 100)))
                 clients = client_of(anna), client_of(bruno)

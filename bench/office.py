@@ -45,7 +45,7 @@ def run() -> Iterator[Figure]:
         colleagues = {name: InsideNode(name, folder) for name in shelves}
         with running(asker, *colleagues.values()):
             asker.pkn("team", "new", _TEAM)
-            link = asker.pkn("invite", "--team", _TEAM)["invitation"]
+            link = asker.pkn("invite", "--team", _TEAM, "--uses", str(len(colleagues)))["invitation"]
             for name, colleague in colleagues.items():
                 colleague.pkn("join", link)
                 _write_shelf(folder / "shelves" / name, shelves[name])

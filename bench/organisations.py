@@ -230,7 +230,7 @@ def _dealt(held: Collection, staff: int, folder: Path) -> Iterator[dict[Node, se
                 import_folder(node, notes, audience)
         for admin, *colleagues in sites:
             admin.pkn("team", "new", "staff")
-            link = admin.run("invite", "--team", "staff").stdout.strip()
+            link = admin.run("invite", "--team", "staff", "--uses", str(len(colleagues))).stdout.strip()
             for colleague in colleagues:
                 colleague.pkn("join", link)
         for node, other in between:

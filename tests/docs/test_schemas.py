@@ -19,8 +19,10 @@ from pkn_protocol.records.cbor import decode, encode
 from pkn_protocol.teams.changes import (
     Act,
     Add,
+    CountedLink,
     Follows,
     Former,
+    GuestRequest,
     Key,
     Link,
     Merge,
@@ -207,7 +209,7 @@ def test_fields_of_records_have_the_limits_of_the_schema(
 def test_each_act_of_a_change_has_its_rule() -> None:
     at, other = Machine("A"), Machine("B")
     acts: dict[str, Act] = {
-        "add": Add(other.person, "Bruno", past=False, first=2, role="reader"),
+        "add": Add(other.person, "Bruno", past=False, first=2, role="reader", link=bytes(32)),
         "remove": Remove(other.person, asked=True),
         "key": Key(bytes(32)),
         "link": Link(bytes(32), 9),
@@ -215,6 +217,8 @@ def test_each_act_of_a_change_has_its_rule() -> None:
         "former": Former(other.person),
         "merge": Merge(),
         "reader-link": ReaderLink(bytes(32), 9),
+        "counted-link": CountedLink(bytes(32), 9, 15, reader=True),
+        "guest": GuestRequest(bytes(32), other.person, "Bruno"),
         "follows": Follows(CIRCLE),
     }
     log = at.log.signed(Add(at.person, admin=True), author=at.person, key=at.signer, time=0)

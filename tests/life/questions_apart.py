@@ -31,7 +31,7 @@ class LifeApart(Life):
             member.pkn("join", dora.pkn("invite", "--team", "lab")["invitation"])
         bea.pkn("team", "new", "works")
         bea.pkn("team", "mailbox", "works", str(self.drive))
-        link = bea.pkn("invite", "--team", "works")["invitation"]
+        link = bea.pkn("invite", "--team", "works", "--uses", "2")["invitation"]
         with running(self.olga):
             self.olga.pkn("join", link)
             self.olga.pkn("team", "mailbox", "works", str(self.drive))

@@ -44,7 +44,7 @@ def join_helper(helper: AnyNode, *people: InsideNode) -> None:
 def join_as_readers(helper: AnyNode, *people: InsideNode) -> None:
     """Let each person join the team "meet" of a helper that reads nothing, while the others sleep."""
     helper.pkn("team", "new", "meet")
-    link = helper.pkn("invite", "--team", "meet", "--reader")["invitation"]
+    link = helper.pkn("invite", "--team", "meet", "--uses", "9", "--reader")["invitation"]
     for person in people:
         with awake(person):
             person.pkn("join", link)

@@ -68,8 +68,8 @@ def circles(person: Inside) -> CircleService:
     return person.daemon.social.circles
 
 
-async def invite(admin: Inside) -> str:
-    return (await admin.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+async def invite(admin: Inside, uses: int = 100) -> str:
+    return (await admin.daemon.network.invitations.invite(InviteRequest(circle="aero", uses=uses))).invitation
 
 
 async def join(guest: Inside, link: str) -> JoinState:

@@ -72,6 +72,10 @@ MESSAGES: dict[FileKind, tuple[Cover, bodies.MessageBody]] = {
         LINK_COVER,
         bodies.Refusal(CIRCLE, make_file_name(FileKind.KNOCK, b""), JoinState.EXPIRED),
     ),
+    FileKind.DECISION: (
+        LINK_COVER,
+        bodies.Refusal(CIRCLE, make_file_name(FileKind.KNOCK, b""), JoinState.WAITING),
+    ),
 }
 PAYLOAD = Payload("video/mp4", 9_000_000, dag_cbor_cid(b"manifest"), b"p" * 32)
 

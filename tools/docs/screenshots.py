@@ -56,7 +56,7 @@ def start_team(anna: Person, carla: Person, bea: Person) -> None:
     """Let the three work on one handbook."""
     carla.pkn("team", "new", "aero")
     carla.pkn("import", str(FOLDER.parent / "demo" / "handbook"), "--to", "aero", "--kind", "page", "--yes")
-    link = carla.pkn("invite", "--team", "aero").strip()
+    link = carla.pkn("invite", "--team", "aero", "--uses", "2").strip()
     for person in (anna, bea):
         person.pkn("join", link)
     wait_for("the handbook", lambda: {"Wind tunnel", "Keys"} <= team_items(bea).keys())

@@ -33,6 +33,7 @@ from pkn_protocol.control.invitations import (
     Invitation,
     InvitationState,
     InviteRequest,
+    describe_uses,
     host_explanation,
 )
 from pkn_protocol.control.status import IDENTITY
@@ -86,6 +87,7 @@ def invite() -> None:
         "pkn invite new",
         "pkn invite new --name Bruno --expires 12h",
         "pkn invite new --team aero",
+        "pkn invite new --team aero --uses 15",
         "pkn invite new --team aero --reader",
         "pkn invite new --team aero --message --file .",
     ],
@@ -99,7 +101,8 @@ def invite() -> None:
 )
 @options.petname
 @options.addresses
-@options.team("Make a link with which many people join your team.")
+@options.team("Make a link with which a person joins your team.")
+@click.option("--uses", type=int, default=1, metavar="N", help="With --team: admit N people (default 1).")
 @click.option("--reader", is_flag=True, help="With --team: the people join as readers, who cannot edit.")
 @_message_option
 @_file_option
@@ -109,6 +112,7 @@ def new(
     name: str | None,
     addresses: tuple[str, ...],
     circle: str | None,
+    uses: int,
     reader: bool,
     message: bool,
     file: Path | None,
@@ -121,9 +125,10 @@ def new(
 
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
-    A link works for all who have it, until it expires, or a member leaves or is removed. They read and write
-    in the team, earlier items too. With --reader they only read, comment and suggest. It makes nobody trust
-    anybody. A former member needs an admin to add them.
+    A link admits one person, or as many as --uses says. Further guests wait for pkn team admit. It ends when
+    it expires, or a member leaves or is removed. Guests read and write in the team, earlier items too. With
+    --reader they only read, comment and suggest. It makes nobody trust anybody. A former member needs an
+    admin to add them.
 
     It has the addresses of this computer, and of up to two friends who can pass the guest on from the
     internet. If a computer of yours is a connected helper, that server admits the guest instead. Undo: pkn
@@ -132,7 +137,7 @@ def new(
     if circle is None:
         offer_to_make_private(app)
     ask_consents(app)
-    request = InviteRequest(minutes, name, addresses, circle, reader)
+    request = InviteRequest(minutes, name, addresses, circle, reader, uses)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
     _output_invitation(app, reply, message=message, file=file)
@@ -204,6 +209,8 @@ def _describe_state(invitation: Invitation) -> str:
             return f"used {ago(invitation.used or invitation.made)}"
         case InvitationState.EXPIRED:
             return f"expired {ago(invitation.expires)}"
+        case _ if invitation.circle is not None:
+            return f"{describe_uses(invitation)}, expires {format_age(invitation.expires)}"
         case _:
             return f"open, expires {format_age(invitation.expires)}"
 

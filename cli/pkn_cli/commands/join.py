@@ -31,6 +31,7 @@ from pkn_cli.trust_preview import offer_to_make_private
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import (
+    ADMIN_DECIDES,
     GIVE_UP_JOIN,
     JOIN,
     JOINS,
@@ -83,7 +84,8 @@ def join(
     earlier items too. You need not compare fingerprints. Undo: pkn untrust.
 
     A team's invitation makes you a member instead, and changes no trust. Undo: pkn team leave. If it is
-    from a person who has continued your team, you are asked first. A former member waits for an admin.
+    from a person who has continued your team, you are asked first. A former member waits for an admin,
+    and so does a guest whose link is used up.
 
     If the inviter cannot be reached, the command says why. Your daemon goes on trying until the invitation
     expires, also after a restart. With --mailbox, or with a helper that serves you both, you need no
@@ -126,7 +128,8 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         offer_to_make_private(app)
     reply = send_with_confirmation(send, yes=yes, question="Come along?")
     join_status = read(Joining, reply)
-    if join_status.state is JoinState.TRYING and join_status.through_tor and place is None:
+    is_unanswered = join_status.state is JoinState.TRYING and not join_status.awaits_admin
+    if is_unanswered and join_status.through_tor and place is None:
         # Tor may need longer than the daemon holds back one reply.
         reply = send_with_confirmation(send, yes=yes, question="Come along?")
         join_status = read(Joining, reply)
@@ -137,6 +140,9 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         if join_status.circle.mailbox and place is None:
             offer_mailbox(app, join_status.circle.name, join_status.circle.mailbox, may_ask=not yes)
         note_team_searches(app, join_status.circle, may_ask=not yes)
+    elif join_status.awaits_admin:
+        app.say(ADMIN_DECIDES)
+        app.note(f"your daemon finishes by itself; {typed('join')} shows it")
     elif join_status.knocking:
         app.say(GUEST_WAITS)
         app.note(f"your request waits in the mailbox; {typed('join')} shows it")
@@ -155,7 +161,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
             if not yes and (place := ask_for_mailbox_place(app)):
                 _join(app, invitation, name, place, yes=yes)
                 return
-    is_waiting = join_status.knocking or bool(join_status.left_with)
+    is_waiting = join_status.awaits_admin or join_status.knocking or bool(join_status.left_with)
     if join_status.state is not JoinState.JOINED and not is_waiting:
         raise ReportedFailure(
             "not connected yet",
@@ -243,6 +249,8 @@ def _list_waiting_invitations(app: App) -> None:
 def _describe_state(joining: Joining) -> str:
     if joining.ended is not None:
         return joining.ended
+    if joining.awaits_admin:
+        return "the link is used up; waiting for an admin's yes"
     if joining.knocking:
         return GUEST_IS_LATE if joining.late else "waiting for an admin's answer in the mailbox"
     if joining.left_with:

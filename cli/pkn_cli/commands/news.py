@@ -16,6 +16,7 @@ from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import listed_id
+from pkn_cli.output.joins import print_guests
 from pkn_cli.output.looking import print_search_news
 from pkn_cli.output.news import format_people_news, print_news
 from pkn_cli.output.sign_offs import print_read_requests
@@ -104,7 +105,7 @@ def news(
         app.note("the history is empty")
     else:
         app.note(
-            f"nothing {'else ' * bool(latest_news.to_read)}new"
+            f"nothing {'else ' * bool(latest_news.to_read or latest_news.guests)}new"
             + ("" if latest_news.looked is None else f"; you looked {ago(latest_news.looked)}")
         )
         if not peek:
@@ -138,6 +139,7 @@ def _has_news(latest_news: News) -> bool:
 
 
 def _print_news_reply(app: App, latest_news: News, *, following: bool) -> None:
+    print_guests(app, latest_news.guests)
     print_read_requests(app, latest_news.to_read)
     for sentence in people_sentences(latest_news):
         app.say_wrapped(format_people_news(sentence))

@@ -32,7 +32,9 @@ def check_joins(listing: Joins) -> Iterator[Finding]:
             yield Finding("join", message, f"{ways_to_inviter()}; {give_up}")
         else:
             awaited = "an admin's answer in the mailbox" if joining.knocking else "a connection"
-            if joining.left_with:
+            if joining.awaits_admin:
+                awaited = "an admin's yes, since the link is used up"
+            elif joining.left_with:
                 awaited = f"the inviter's answer through {', '.join(joining.left_with)}"
             message = f"invitation {joining.number} waits for {awaited}"
             yield Finding("join", message, hint=f"{typed('join')} says more")

@@ -10,7 +10,13 @@ from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
-from pkn_protocol.control.invitations import Invitation, InvitationState, host_explanation, range_warning
+from pkn_protocol.control.invitations import (
+    Invitation,
+    InvitationState,
+    describe_uses,
+    host_explanation,
+    range_warning,
+)
 
 _LINES_RESERVED_BESIDE_QR = 5
 """Terminal lines to keep free beside the QR code, for the invitation's text, the notes and the prompt."""
@@ -72,15 +78,17 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
         join_command = shell_command(
             "pkn join CODE --mailbox PLACE" if invitation.mailbox else "pkn join CODE"
         )
+        guests = "one person" if invitation.uses == 1 else "each person"
         app.note(
-            f"send this code to each person, who types: {join_command}; it works many times, until "
-            f"{format_time(invitation.expires)}"
+            f"send this code to {guests}, who types: {join_command}; "
+            f"it {describe_uses(invitation)}, until {format_time(invitation.expires)}"
         )
+        app.note("further guests wait for an admin's yes" + "; --uses N admits more" * (invitation.uses == 1))
         if invitation.reader:
             app.note("they join as readers, who comment and suggest but cannot edit")
         remove_command = typed("invite remove {}", invitation.number)
         app.note(
-            f"anybody who has it can read all of {sanitized(invitation.circle)}; to end it: {remove_command}"
+            f"whoever it admits can read all of {sanitized(invitation.circle)}; to end it: {remove_command}"
         )
     else:
         join_command = shell_command("pkn join CODE")

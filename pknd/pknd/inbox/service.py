@@ -9,6 +9,7 @@ from dataclasses import asdict, replace
 from functools import partial
 from itertools import groupby
 
+from pkn_protocol.control.circles import Guest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.looking import SearchNews
@@ -56,6 +57,7 @@ from pknd.inbox.without_private import MayKnow, without_private
 from pknd.items.reading.filters import saved_filters
 from pknd.items.reading.summaries import SourceDevices, summary_of
 from pknd.items.versions.item_text import read_merged_text
+from pknd.social.circles.members.guests import list_guests
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -147,6 +149,7 @@ class NewsFeed:
         return replace(
             await self._load_unread(limit, bundled, circle, private_items, after=0),
             to_read=await self.list_read_requests(circle),
+            guests=self.list_guests(circle),
         )
 
     async def wait_until_caught_up(self) -> None:
@@ -162,6 +165,10 @@ class NewsFeed:
         requests = () if self._load_read_requests is None else (await self._load_read_requests()).requests
         name = None if circle is None else name_in(self._find_audience(circle) or "") or ""
         return tuple(request for request in requests if name in (None, request.circle))
+
+    def list_guests(self, circle: str | None = None) -> tuple[Guest, ...]:
+        """List the guests who wait for the user as an admin. Each stays in the inbox until answered."""
+        return list_guests(self._people.view, self._env.now(), self._find_audience(circle))
 
     def search_describer(self) -> SearchDescriber:
         """Return the describer of searches that keep looking, for use inside a database read."""
@@ -264,6 +271,7 @@ class NewsFeed:
         searches_after = news.searches_upto
         people_after = _latest_people_news_time(news, 0)
         reported_requests = {(request.id, request.reminded) for request in news.to_read}
+        reported_guests = news.guests
         while True:
             if not news.left:
                 await wakeup.wait(debounce=_DEBOUNCE_SECONDS)
@@ -277,8 +285,11 @@ class NewsFeed:
             ]
             reported_requests.update((request.id, request.reminded) for request in new_requests)
             new_searches = tuple(line for line in news.searches if line.seq > searches_after)
-            news = replace(news, to_read=tuple(new_requests), searches=new_searches)
-            if news.lines or news.has_people or new_requests or new_searches:
+            guests = self.list_guests(circle)
+            new_guests = tuple(guest for guest in guests if guest not in reported_guests)
+            reported_guests = guests
+            news = replace(news, to_read=tuple(new_requests), searches=new_searches, guests=new_guests)
+            if news.lines or news.has_people or new_requests or new_searches or new_guests:
                 searches_after = max(searches_after, news.searches_upto)
                 after = news.upto if news.lines else after
                 people_after = _latest_people_news_time(news, people_after)

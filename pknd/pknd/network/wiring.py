@@ -600,6 +600,7 @@ class NetworkServices:
             await self._people.changed.notify()
 
     async def _on_people_changed(self) -> None:
+        self.joining.retry_waiting()
         """Adjust the connections and the sync to a change of trust or membership."""
         await self.sync.on_people_changed()
         await self.recovery_writer.on_people_changed(self._people.view)

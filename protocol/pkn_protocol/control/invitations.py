@@ -37,6 +37,7 @@ RANGE_WORDS = {
     ),
 }
 """The warning for each limited range. `whose` is "your" or "the inviter's"."""
+ADMIN_DECIDES = "The link is used up, so your request waits until an admin lets you in."
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +57,8 @@ class InviteRequest:
     circle: str | None = None
     reader: bool = False
     """People who join by the link get the reader role."""
+    uses: int = 1
+    """The number of people whom the link admits. Further guests wait for an admin."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +112,10 @@ class Invitation:
     """In the reply to a removal: `server` was not reached, and still admits a guest."""
     helpers: tuple[str, ...] = ()
     """The names of the helpers with whom a guest whom they serve can leave her request."""
+    uses: int = 1
+    """The number of people whom it admits. A link stays `open` after that, and further guests wait."""
+    uses_left: int | None = None
+    """For a link: the number of people whom it still admits."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,6 +205,8 @@ class Joining:
     """Whether the invitation that is still tried would work through Tor, which does not run here."""
     left_with: tuple[str, ...] = ()
     """The names of the helpers who keep the join request for the inviter, so that it needs no connection."""
+    awaits_admin: bool = False
+    """Whether the link is used up, and the admins have the request to decide on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,6 +222,14 @@ def range_warning(invitation: Invitation) -> str | None:
         return None
     subject = "for other guests, this invitation" if _is_through_helper(invitation) else "this invitation"
     return f"{subject} {RANGE_WORDS[invitation.range].format(whose='your')}"
+
+
+def describe_uses(link: Invitation) -> str:
+    """Say how many more people a team's link admits, as in "it admits one person"."""
+    if not link.uses_left:
+        return "is used up"
+    more = " more" if link.uses_left < link.uses else ""
+    return f"admits one{more} person" if link.uses_left == 1 else f"admits {link.uses_left}{more} people"
 
 
 def range_explanation(joining: Joining) -> str | None:

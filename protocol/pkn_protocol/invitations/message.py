@@ -48,7 +48,7 @@ def write_message(invitation: Invitation, *, inviter: str, until: str) -> Invita
     if team := (invitation.circle or "").rpartition("/")[2]:
         role = "read and comment on" if invitation.reader else "read and write"
         purpose_sentence = f"Please join our team in pkn, to {role} its pages."
-        secrecy_warning = "Anybody who has it can join, so do not pass it on."
+        secrecy_warning = "It admits only as many people as I invited, so do not pass it on."
     else:
         purpose_sentence = "Let us be friends in pkn. We then read each other's notes for friends."
         secrecy_warning = "It works once, so do not pass it on."

@@ -41,8 +41,14 @@ from pkn_protocol.values import value_class
 
 MAX_PACK_ERASURES = 131_072
 """Limit on the erased records that one pack lists. Even the largest merge of packs stays below it."""
-FINAL_STATES = (JoinState.UNKNOWN, JoinState.EXPIRED, JoinState.SUSPENDED, JoinState.FULL)
-"""The outcomes of a join request that a `Refusal` can state."""
+REFUSAL_KINDS = {
+    **dict.fromkeys(
+        (JoinState.UNKNOWN, JoinState.EXPIRED, JoinState.SUSPENDED, JoinState.FULL), FileKind.REFUSAL
+    ),
+    # Older releases would take a refusal with these states for a damaged file.
+    **dict.fromkeys((JoinState.WAITING, JoinState.USED), FileKind.DECISION),
+}
+"""The outcomes of a join request that a `Refusal` can state, each with its kind of file."""
 
 
 @value_class
@@ -103,7 +109,7 @@ class Knock:
 
 @value_class
 class Refusal:
-    """An admin's final rejection of a join request. `knock` is the file name of that request."""
+    """An admin's rejection of the join request in the file `knock`. It is final unless it is WAITING."""
 
     circle: str
     knock: str
@@ -206,9 +212,9 @@ def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> Message
                 fields.optional_text("agent", 64),
                 fields.authors("parcels", MAX_FILE_NAMES),  # A hash has the size of a key.
             )
-        if kind is FileKind.REFUSAL:
+        if kind in REFUSAL_KINDS.values():
             state = JoinState(fields.integer("state", 0, 255))
-            if state not in FINAL_STATES:
+            if REFUSAL_KINDS.get(state) is not kind:
                 raise BadFile("state: no refusal")
             return Refusal(fields.text("circle", AUDIENCE_BYTES), fields.text("knock", MAX_NAME_BYTES), state)
         proof = fields.bytes("proof", SIGNATURE_BYTES)

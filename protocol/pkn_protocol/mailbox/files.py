@@ -61,6 +61,8 @@ class FileKind(StrEnum):
     """A guest's request to join."""
     REFUSAL = "refusal"
     """An admin's rejection of a request to join."""
+    DECISION = "decision"
+    """An admin's answer to a request by a used-up link: the guest waits, or is refused."""
     PARCEL = "parcel"
     """The keys and records that a device's user has written for one member alone."""
     PART = "part"

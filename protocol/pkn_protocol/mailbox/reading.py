@@ -87,7 +87,7 @@ def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int
     The device has to check these files for damage itself. A guest and the members exchange no receipts, so
     nobody would report the damage.
     """
-    kinds = (*LETTER_KINDS, FileKind.KNOCK, FileKind.REFUSAL)
+    kinds = (*LETTER_KINDS, FileKind.KNOCK, FileKind.REFUSAL, FileKind.DECISION)
     own_entries = [
         entry for entry in entries if entry.kind in kinds and entry.cover and entry.cover.device == device
     ]

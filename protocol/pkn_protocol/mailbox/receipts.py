@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.mailbox.bodies import Knock, MailboxReceipt, Refusal
 from pkn_protocol.mailbox.catalogue import DAY_MS, CatalogueEntry, FileStatus, is_within
 from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind
@@ -210,17 +211,18 @@ def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
 
 
 def unanswered_knocks(snapshot: MailboxSnapshot) -> list[tuple[str, Cover, Knock]]:
-    """List the join requests (knocks) that this admin has yet to answer."""
+    """List the join requests (knocks) that this admin has yet to answer, the oldest first."""
     local_state = snapshot.local_state
     entries = snapshot.entries.values() if _can_act_as_admin(snapshot) else ()
     refused = {
         entry.message.knock
         for entry in entries
         if isinstance(entry.message, Refusal)
+        and entry.message.state is not JoinState.WAITING
         and entry.cover
         and entry.cover.author in local_state.team.admins
     }
-    return [
+    knocks = [
         (entry.name, cover, entry.message)
         for entry in entries
         if isinstance(entry.message, Knock) and (cover := entry.cover) and entry.name not in refused
@@ -228,6 +230,7 @@ def unanswered_knocks(snapshot: MailboxSnapshot) -> list[tuple[str, Cover, Knock
         if cover.author not in local_state.team.people
         or cover.device not in local_state.devices.get(cover.author, ())
     ]
+    return sorted(knocks, key=lambda knock: (knock[1].time, knock[0]))
 
 
 def is_recently_expired(team: LogCircle, link: bytes, now: int) -> bool:

@@ -42,6 +42,8 @@ A retraction that lists no records needs less than half of this size.
 """
 MAX_HINT_BYTES = 200
 """Maximum size of the sentence that tells members where a mailbox is."""
+MAX_LINK_USES = 500
+"""Maximum number of people that one link admits, which is as many as a team holds."""
 ADMIN, WRITER, READER = ROLES = "admin", "writer", "reader"
 """The roles of members.
 
@@ -71,6 +73,8 @@ class Add:
     """
     role: str | None = None
     """The person's new role, or None if they keep their role."""
+    link: bytes | None = None
+    """The key of the invitation link of which this seat takes one use. An admin's own decision takes none."""
 
 
 @value_class
@@ -93,7 +97,7 @@ class Key:
 
 @value_class
 class Link:
-    """Act that opens an invitation link, identified by its public `key`.
+    """Act that opens an invitation link without a count, identified by its public `key`. It has one use.
 
     The link admits people `until` a time in ms since 1970. The time 0 ends the link.
     """
@@ -111,6 +115,29 @@ class ReaderLink:
 
     key: bytes
     until: int
+
+
+@value_class
+class CountedLink:
+    """Act that opens an invitation link which admits `uses` people, as readers if `reader`.
+
+    It is separate from `Link`, since admins with older releases would admit any number.
+    """
+
+    key: bytes
+    until: int
+    uses: int
+    reader: bool = False
+
+
+@value_class
+class GuestRequest:
+    """Act that records a guest who has proved the used-up link `key`, or that an admin has refused her."""
+
+    key: bytes
+    person: AuthorId
+    name: str = ""
+    refused: bool = False
 
 
 @value_class
@@ -179,8 +206,9 @@ class Merge:
     """
 
 
+AnyLink: TypeAlias = Link | ReaderLink | CountedLink
 Act: TypeAlias = (
-    Add | Remove | Key | Link | ReaderLink | Follows | SetMailbox | Lost | OldEpoch | Former | Merge
+    Add | Remove | Key | AnyLink | GuestRequest | Follows | SetMailbox | Lost | OldEpoch | Former | Merge
 )
 
 
@@ -308,6 +336,7 @@ def _read_act(fields: Fields) -> Act:
             continues = fields.take("continues") is True
             stated_role = fields.take("role")
             role = next((known_role for known_role in (READER, WRITER) if known_role == stated_role), None)
+            link = fields.take("link")
             act = Add(
                 _read_person(fields),
                 _read_name(fields),
@@ -316,6 +345,7 @@ def _read_act(fields: Fields) -> Act:
                 first_readable_epoch,
                 continues,
                 role,
+                link if isinstance(link, bytes) and len(link) == KEY_BYTES else None,
             )
         case "remove":
             act = Remove(_read_person(fields), fields.flag("quit"), fields.take("asked") is True)
@@ -329,17 +359,27 @@ def _read_act(fields: Fields) -> Act:
             act = OldEpoch(fields.bytes("tag", TAG_BYTES), fields.integer("number", 0, MAX_EPOCHS))
         case "former":
             act = Former(_read_person(fields), _read_name(fields), fields.flag("quit"), fields.flag("past"))
-        case "reader_link" | "follows" | "mailbox":
-            # Release 0.3 takes these for merges, so a malformed one must stay valid.
+        case "reader_link" | "counted_link" | "guest" | "follows" | "mailbox":
+            # Older releases take these for merges, so a malformed one must stay valid.
             with suppress(BadField):
                 act = _read_newer_act(name, fields)
     return act
 
 
 def _read_newer_act(name: str, fields: Fields) -> Act:
-    """Read an act that release 0.3 does not know. Raises BadField if it is malformed."""
+    """Read an act that older releases do not know. Raises BadField if it is malformed."""
     if name == "reader_link":
         return ReaderLink(fields.bytes("key", KEY_BYTES), fields.integer("until", 0, TIME_MOST))
+    if name == "counted_link":
+        return CountedLink(
+            fields.bytes("key", KEY_BYTES),
+            fields.integer("until", 0, TIME_MOST),
+            fields.integer("uses", 1, MAX_LINK_USES),
+            fields.flag("reader"),
+        )
+    if name == "guest":
+        key = fields.bytes("key", KEY_BYTES)
+        return GuestRequest(key, _read_person(fields), _read_name(fields), fields.flag("refused"))
     if name == "mailbox":
         hint = fields.text("hint", MAX_HINT_BYTES, least=0)
         with suppress(BadField):
@@ -362,9 +402,9 @@ def _read_name(fields: Fields) -> str:
 def _act_fields(act: Act) -> dict[str, Value | None]:
     fields: dict[str, Value | None] = {"act": "merge"}
     match act:
-        case Add(person, name, admin, past, first, continues, role):
+        case Add(person, name, admin, past, first, continues, role, link):
             fields = {"act": "add", "person": person, "name": member_name(name), "admin": admin, "past": past}
-            fields |= {"first": first, "continues": continues or None, "role": role}
+            fields |= {"first": first, "continues": continues or None, "role": role, "link": link}
         case Remove(person, quits, asked):
             fields = {"act": "remove", "person": person, "quit": quits, "asked": asked or None}
         case Key(key_hash):
@@ -373,6 +413,11 @@ def _act_fields(act: Act) -> dict[str, Value | None]:
             fields = {"act": "link", "key": key, "until": until}
         case ReaderLink(key, until):
             fields = {"act": "reader_link", "key": key, "until": until}
+        case CountedLink(key, until, uses, reader):
+            fields = {"act": "counted_link", "key": key, "until": until, "uses": uses, "reader": reader}
+        case GuestRequest(key, person, name, refused):
+            fields = {"act": "guest", "key": key, "person": person, "name": member_name(name)}
+            fields["refused"] = refused
         case Follows(team):
             fields = {"act": "follows", "team": team}
         case SetMailbox(hint, moves):

@@ -56,6 +56,7 @@ def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path
         nodes[0].publish("# The wind tunnel\n\nBook it a day ahead.", "--to", "aero")
         visit(anna, PEOPLE, "On one computer only")
         press(anna, "New link")
+        anna.get_by_label("Number of people to let in").fill("3")
         press(anna, "Make a link")
         anna.get_by_text("The invitation alone").click()
         press(anna, "Copy")

@@ -64,6 +64,7 @@ def start_team(anna: Page, *colleagues: Page) -> None:
     press(anna, "Import for aero")
     follow(anna, "Members")
     anna.get_by_role("button", name="Invite to aero").click()
+    anna.get_by_label("Number of people to let in").fill(str(len(colleagues)))
     press(anna, "Make a link")
     link = anna.locator("#message").inner_text()
     for page in colleagues:

@@ -87,7 +87,7 @@ def test_nothing_is_left_with_a_helper_that_is_only_a_colleague(tmp_path):
     anna, ben = (InsideNode(name, tmp_path) for name in ("Anna", "Ben"))
     with running(server), awake(anna):
         anna.pkn("team", "new", "works")
-        link = anna.pkn("invite", "--team", "works")["invitation"]
+        link = anna.pkn("invite", "--team", "works", "--uses", "2")["invitation"]
         server.pkn("join", link)
         with awake(ben):
             ben.pkn("join", link)

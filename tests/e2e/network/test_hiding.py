@@ -59,7 +59,7 @@ def test_links_and_pairing_work_and_peers_are_found_by_name(tmp_path: Path) -> N
             node.pkn("config", "set", "hidden", "true")
         anna.pkn("team", "new", "aero")
         anna.publish("# Rota", "--to", "aero")
-        link = anna.pkn("invite", "--team", "aero")["invitation"]
+        link = anna.pkn("invite", "--team", "aero", "--uses", "2")["invitation"]
         for guest in (bruno, old):
             assert guest.pkn("join", link)["state"] == "joined"
         try:

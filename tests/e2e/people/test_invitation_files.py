@@ -16,7 +16,9 @@ def test_people_join_by_the_file_and_by_a_forwarded_mail(tmp_path: Path) -> None
     anna, bruno, chiara, dario = nodes = [InsideNode(name, tmp_path) for name in ("Anna", "B", "C", "D")]
     with running(*nodes):
         anna.pkn("team", "new", "R&D?")
-        failed = anna.run("invite", "--team", "R&D?", "--file", str(tmp_path / "no" / "folder"))
+        failed = anna.run(
+            "invite", "--team", "R&D?", "--uses", "3", "--file", str(tmp_path / "no" / "folder")
+        )
         assert failed.returncode == 1 and "invite show 1 --file" in failed.stderr
         message = anna.run("invite", "show", "1", "--message", "--file", str(tmp_path)).stdout
         file = tmp_path / "Join R&D.pkninvite"

@@ -22,7 +22,7 @@ def four(tmp_path):
     anna, carla, dora, bea = nodes = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Dora", "Bea")]
     with running(*nodes):
         anna.pkn("team", "new", "works")
-        link = anna.pkn("invite", "--team", "works")["invitation"]
+        link = anna.pkn("invite", "--team", "works", "--uses", "2")["invitation"]
         carla.pkn("join", link)
         dora.pkn("join", link)
         bea.pkn("join", carla.pkn("invite")["invitation"])

@@ -130,7 +130,7 @@ def found_team(anna: InsideNode, name: str, members: list[InsideNode], drive: Pa
     if mailbox:
         drive.mkdir()
         anna.pkn("team", "mailbox", name, str(drive))
-    link = anna.pkn("invite", "--team", name)["invitation"]
+    link = anna.pkn("invite", "--team", name, "--uses", str(len(members)))["invitation"]
     for member in members:
         member.pkn("join", link, *mailbox)
     settle()

@@ -29,7 +29,7 @@ def test_a_revived_page_keeps_its_text_across_releases(tmp_path, is_trashed):
     with running(cy):
         with running(ann, ben):
             ann.pkn("team", "new", "works")
-            invitation = ann.pkn("invite", "--team", "works")["invitation"]
+            invitation = ann.pkn("invite", "--team", "works", "--uses", "2")["invitation"]
             for member in (ben, cy):
                 member.pkn("join", invitation)
             item = ann.publish(TEXT, "--to", "works", "--kind", "page")

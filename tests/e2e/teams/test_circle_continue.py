@@ -28,7 +28,7 @@ Team = tuple[Inside, Inside, Inside, str, AsyncExitStack]
 
 
 async def admit(admin: Inside, *guests: Inside, yes: bool = False) -> None:
-    link = await admin.daemon.network.invitations.invite(InviteRequest(circle="aero"))
+    link = await admin.daemon.network.invitations.invite(InviteRequest(circle="aero", uses=len(guests)))
     for one in guests:
         assert (await one.daemon.network.joins.join(JoinRequest(link.invitation, yes=yes))).circle
 

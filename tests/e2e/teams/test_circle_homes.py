@@ -35,7 +35,7 @@ def test_late_changes_stay_withheld_and_links_end(tmp_path: Path, lost: str, con
     anna, bruno, xenia = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Xenia"))
     with running(anna, bruno, xenia):
         anna.pkn("circle", "new", "aero")
-        link = anna.pkn("invite", "--circle", "aero")["invitation"]
+        link = anna.pkn("invite", "--circle", "aero", "--uses", "2")["invitation"]
         bruno.pkn("join", link)
         xenia.pkn("join", link)
         hers = xenia.publish("# Hers\n\nKept.", "--to", "aero")

@@ -30,7 +30,7 @@ Team = tuple[Inside, Inside, Inside, str]
 
 
 async def link_of(owner: Inside) -> str:
-    return (await owner.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+    return (await owner.daemon.network.invitations.invite(InviteRequest(circle="aero", uses=3))).invitation
 
 
 async def join(guest: Inside, link: str) -> Joining:
@@ -212,7 +212,7 @@ def test_forty_guests_get_in_at_once_while_all_connections_are_in_use(tmp_path: 
             accept(friend, connect(anna.home).call(INVITE, InviteRequest()).invitation)
         wait_for("32 connections", lambda: anna.online() == 32)
         anna.pkn("circle", "new", "aero")
-        link = anna.pkn("invite", "--circle", "aero")["invitation"]
+        link = anna.pkn("invite", "--circle", "aero", "--uses", "40")["invitation"]
         joined = list(pool.map(accept, others[32:], [link] * 40))
         assert [one.problems for one in joined if one.state is not JoinState.JOINED] == []
         wait_for("the usual number of connections", has_calmed_down, seconds=60)

@@ -21,7 +21,7 @@ def office(tmp_path):
     anna, *others = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Cleo")]
     with running(*people):
         anna.pkn("team", "new", "works")
-        invitation = anna.pkn("invite", "--team", "works")["invitation"]
+        invitation = anna.pkn("invite", "--team", "works", "--uses", str(len(others)))["invitation"]
         for person in others:
             person.pkn("join", invitation)
         people[2].publish("# Passwords\n\nChange your password every year.", "--to", "works")

@@ -7,7 +7,18 @@ import random
 import pytest
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.changes import Act, Add, Change, Follows, Key, Link, ReaderLink, Remove
+from pkn_protocol.teams.changes import (
+    Act,
+    Add,
+    Change,
+    CountedLink,
+    Follows,
+    GuestRequest,
+    Key,
+    Link,
+    ReaderLink,
+    Remove,
+)
 from pkn_protocol.teams.continuing import carried_over
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import LogCircle
@@ -86,6 +97,22 @@ def test_reader_wins_at_the_same_time_and_a_rename_keeps_it() -> None:
     assert bruno.team.readers == {dario.person}
     write(bruno, Add(dario.person, role="writer"))
     assert not bruno.team.readers
+
+
+def test_only_admins_count_links_and_record_guests() -> None:
+    anna, chiara, dario = founded("ACD", admins="A")
+    key, guest = b"k" * 32, Machine("B").person
+    write(dario, CountedLink(key, 9, 5), GuestRequest(key, guest))
+    assert dario.team.links == {} and dario.team.request_state(key, guest) is None
+    write(
+        anna, CountedLink(key, 9, 2, reader=True), Add(chiara.person, link=key), Add(chiara.person, link=key)
+    )
+    assert anna.team.uses_left(key) == 1 and anna.team.reader_links == {key} and not anna.team.surplus
+    assert anna.team.build_link_act(key, 0) == CountedLink(key, 0, 2, reader=True)
+    write(anna, GuestRequest(key, guest, "Sam"))
+    assert list(anna.team.waiting_guests(0)) == [guest] and not anna.team.waiting_guests(2**40)
+    write(anna, Remove(chiara.person))
+    assert not anna.team.waiting_guests(0) and anna.team.uses_left(key) == 1
 
 
 def test_only_admins_make_links_for_readers_and_sections_and_a_continuation_keeps_both() -> None:

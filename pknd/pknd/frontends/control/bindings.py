@@ -475,6 +475,8 @@ def _bind_people_routes(router: Router, services: Services) -> None:
     bind(circles.REMOVE_FROM_CIRCLE, services.social.circles.remove)
     bind(circles.NAME_ADMINS, services.social.circles.promote)
     bind(roles.SET_ROLE, services.social.roles.set_role)
+    bind(circles.ADMIT_GUESTS, services.social.circles.admit_guests)
+    bind(circles.REFUSE_GUESTS, services.social.circles.refuse_guests)
     bind(circles.END_LINKS, services.social.circles.revoke_links)
     bind(circles.ACCEPT_IN_CIRCLE, services.social.circles.accept_withheld)
     bind(circles.DELETE_CIRCLE, services.social.circles.delete)

@@ -19,10 +19,15 @@ from multidict import MultiMapping
 from pkn_protocol import amounts
 from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.backups import Safety, describe_backup, describe_only_here, describe_words
-from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
+from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember, Guest
 from pkn_protocol.control.deliveries import stage_mark, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.invitations import helper_explanation, range_explanation
+from pkn_protocol.control.invitations import (
+    ADMIN_DECIDES,
+    describe_uses,
+    helper_explanation,
+    range_explanation,
+)
 from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail, ShareBy
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
@@ -259,7 +264,7 @@ class KnownPeople:
             else named_person
         )
 
-    def member_name(self, member: CircleMember) -> str:
+    def member_name(self, member: CircleMember | Guest) -> str:
         """Return a circle member's name, or "you". An unconfirmed name is put in quotation marks."""
         if self.me is not None and member.id == self.me.id:
             return "you"
@@ -391,6 +396,8 @@ class WebContext:
             "safety_only_here": describe_only_here,
             "sharing_paused": SHARING_PAUSED,
             "guest_waits": GUEST_WAITS,
+            "admin_decides": ADMIN_DECIDES,
+            "describe_uses": describe_uses,
             "helper_explanation": helper_explanation,
             "range_explanation": range_explanation,
             "guest_is_late": GUEST_IS_LATE,

@@ -22,6 +22,7 @@ from pknd.network.contents.small_contents import batch_small_contents, find_unav
 from pknd.network.retention import Retention
 from pknd.social.circles.control.work_report import circle_alerts
 from pknd.social.circles.members.departures import write_sealed
+from pknd.social.circles.members.guests import guest_alerts
 from pknd.social.circles.membership import writing_key
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
@@ -153,7 +154,8 @@ class ContentMirror:
     async def alerts(self) -> list[Alert]:
         view = self._people.view
         full_circles = set(self._texts_lacking_disk_space.values())
-        return await self._env.store.read(lambda db: circle_alerts(db, view, full_circles=full_circles))
+        alerts = await self._env.store.read(lambda db: circle_alerts(db, view, full_circles=full_circles))
+        return [*guest_alerts(view, self._env.now()), *alerts]
 
     async def run(self) -> None:
         while True:

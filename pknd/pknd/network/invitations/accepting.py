@@ -121,7 +121,7 @@ class JoinService:
                 is_awaiting_reply = attempt.is_trying and attempt.saved.is_secret_sent
                 is_inviter_busy = is_awaiting_reply or _attempt_has_problem(attempt, NoticeCode.CROWDED)
                 is_tor_slow = self._joiner.goes_through_tor(content) and not via_mailbox
-                while (is_inviter_busy or is_tor_slow) and not attempt.is_over:
+                while (is_inviter_busy or is_tor_slow) and not (attempt.is_over or attempt.awaits_admin):
                     attempt.try_finished.clear()
                     await attempt.try_finished.wait()
                     # A timeout at a busy inviter looks the same as a machine that is off.
@@ -133,7 +133,7 @@ class JoinService:
             content.kind is Kind.CIRCLE
             and attempt.problems
             and is_other_person
-            and not (attempt.admin_addresses or via_mailbox)
+            and not (attempt.admin_addresses or attempt.awaits_admin or via_mailbox)
         ):
             await self._joiner.give_up(attempt.saved.number)
             raise DomainError(
@@ -281,6 +281,7 @@ class JoinService:
             needs_tor=is_trying and bool(content.onion) and not self._joiner.goes_through_tor(content),
             out_of_range=None if attempt is None or helpers else _find_range_obstacle(attempt),
             left_with=tuple(sorted(map(view.label, helpers))),
+            awaits_admin=is_trying and attempt is not None and attempt.awaits_admin,
             circle=None
             if circle is None
             else await self._env.store.read(lambda db: describe_circle(db, view, circle)),

@@ -72,12 +72,15 @@ ANSWER_TIMEOUT_SECONDS = 20.0
 _KNOCK_WAIT_SECONDS = 3.0
 FIRST_BACKOFF_SECONDS = 2.0
 MAX_BACKOFF_SECONDS = 300.0
+_MAX_WAITING_BACKOFF_SECONDS = 60.0
+"""The longest pause of a guest who waits for an admin, whose computer may be unable to call her."""
 CLOCK_TOLERANCE_MS = 10 * MINUTE_MS
 """How long an invitation is still tried after it has expired according to this machine's clock.
 
 This clock may be wrong, and the inviter's clock decides whether the invitation is valid.
 """
 EXPIRED_MESSAGE = "this invitation has expired"
+_UNDECIDED = (m.JoinState.NOT_NOW, m.JoinState.WAITING)
 _REFUSAL_MESSAGES: Mapping[m.JoinState, str] = {
     m.JoinState.UNKNOWN: "the inviter has removed this invitation",
     m.JoinState.EXPIRED: EXPIRED_MESSAGE,
@@ -167,6 +170,8 @@ class JoinAttempt:
     """Whether a try has failed to reach the inviter, so that a knock at helpers is worth leaving."""
     helpers: set[AuthorId] = field(default_factory=set)
     """The helpers who have the user's knock."""
+    awaits_admin: bool = False
+    """Whether a host has said that the link is used up, and that the admins have the user's request."""
 
     def retry_now(self, now: float) -> None:
         """Try again as soon as possible."""
@@ -176,7 +181,8 @@ class JoinAttempt:
 
     @property
     def backoff_seconds(self) -> float:
-        return min(MAX_BACKOFF_SECONDS, FIRST_BACKOFF_SECONDS * 2.0 ** min(self.failures, 16))
+        longest = _MAX_WAITING_BACKOFF_SECONDS if self.awaits_admin else MAX_BACKOFF_SECONDS
+        return min(longest, FIRST_BACKOFF_SECONDS * 2.0 ** min(self.failures, 16))
 
     @property
     def is_unanswered(self) -> bool:
@@ -188,6 +194,12 @@ class JoinAttempt:
     @property
     def is_over(self) -> bool:
         return self.end_reason is not None or self.inviter is not None
+
+
+def _explain_refusal(attempt: JoinAttempt, state: m.JoinState) -> str:
+    message = _REFUSAL_MESSAGES[state]
+    is_used_link = state is m.JoinState.USED and attempt.content.kind is Kind.CIRCLE
+    return f"{message}, and no admin lets you in" if is_used_link else message
 
 
 class _InvitationGivenUp(Exception):
@@ -260,19 +272,21 @@ class Joiner:
         return attempt.is_over
 
     async def on_knock_refused(self, saved: SavedInvitation, state: m.JoinState) -> None:
-        """Stop trying an invitation, since an admin has refused the user's knock.
+        """Stop trying an invitation, since an admin has refused the user's knock, or wait for a decision.
 
         A knock is a join request that is left in the team's mailbox.
         """
-        await self._end_attempt(
-            self.attempts.get(saved.number) or self.start_attempt(saved), _REFUSAL_MESSAGES[state]
-        )
+        attempt = self.attempts.get(saved.number) or self.start_attempt(saved)
+        if state is m.JoinState.WAITING:
+            attempt.awaits_admin = True
+        else:
+            await self._end_attempt(attempt, _explain_refusal(attempt, state))
 
     async def on_knock_answered(
         self, saved: SavedInvitation, inviter: AuthorId, name: str, state: m.JoinState
     ) -> bool:
         """Take the inviter's answer to a knock at a helper. Return False if that has to wait."""
-        if state is m.JoinState.NOT_NOW or self._env.store.pause.is_blocked(f"invitation {saved.number}"):
+        if state in _UNDECIDED or self._env.store.pause.is_blocked(f"invitation {saved.number}"):
             return False
         attempt = self.attempts.get(saved.number) or JoinAttempt(saved, saved.content, 0)
         if state is not m.JoinState.ADMITTED:
@@ -308,6 +322,13 @@ class Joiner:
         for attempt in self.attempts.values():
             attempt.retry_now(self._env.monotonic())
         self._wakeup.set()
+
+    def retry_waiting(self) -> None:
+        """Retry the invitations that await an admin, who may just have added the user."""
+        for attempt in self.attempts.values():
+            if attempt.awaits_admin and not attempt.is_over:
+                attempt.retry_now(self._env.monotonic())
+                self._wakeup.set()
 
     def retry_unanswered(self) -> None:
         """Retry the open invitations whose last try failed because of the network."""
@@ -393,8 +414,11 @@ class Joiner:
             if content.kind is Kind.CIRCLE and await self._ask_other_hosts(attempt):
                 return
             raise
+        if reply.state is m.JoinState.WAITING:
+            attempt.problems = ()
+            return
         if reply.state is not m.JoinState.ADMITTED:
-            await self._end_unless_mailbox_pending(attempt, _REFUSAL_MESSAGES[reply.state])
+            await self._end_unless_pending(attempt, _explain_refusal(attempt, reply.state))
             return
         if content.kind is Kind.CIRCLE:
             if not await self._enter_circle(attempt, connection, reply):
@@ -433,9 +457,11 @@ class Joiner:
         async def ask(connection: Connection) -> None:
             with contextlib.suppress(InviterNotReached):
                 reply = await self._send_join_request(attempt, connection)
+                if reply.state is m.JoinState.WAITING:
+                    return
                 if reply.state is not m.JoinState.ADMITTED:
                     if read_referred_admins(content, connection, reply) is not None:
-                        refusals.append(_REFUSAL_MESSAGES[reply.state])
+                        refusals.append(_explain_refusal(attempt, reply.state))
                 elif not attempt.is_over and await self._enter_circle(attempt, connection, reply):
                     await self._peer_directory.remember_inviter(connection, content.addresses)
 
@@ -453,7 +479,7 @@ class Joiner:
                 await dial_inviter(self._network, self._introducers.dial_through, invitation_via_admins)
             await ask_all()
         if refusals and not attempt.is_over:
-            await self._end_unless_mailbox_pending(attempt, refusals[0])
+            await self._end_unless_pending(attempt, refusals[0])
         return attempt.is_over
 
     async def _enter_circle(self, attempt: JoinAttempt, connection: Connection, reply: m.Joined) -> bool:
@@ -522,13 +548,16 @@ class Joiner:
         except (ConnectionClosed, TimeoutError):
             problem = ENDED_EARLY
         else:
-            if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
+            if isinstance(reply, m.Joined) and reply.state not in _UNDECIDED:
                 return reply
             problem = "pkn there has a fault or is paused, as its log shows"
             if (
                 isinstance(reply, m.Joined)
                 and (admins := read_referred_admins(content, connection, reply)) is not None
             ):
+                if reply.state is m.JoinState.WAITING:
+                    attempt.awaits_admin = True
+                    return reply
                 attempt.admin_addresses = tuple(dict.fromkeys((*admins, *attempt.admin_addresses)))[
                     :MAX_ADDRESSES
                 ]
@@ -537,14 +566,15 @@ class Joiner:
                     problem = "you were a member before, so an admin must add you; your request is sent"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
 
-    async def _end_unless_mailbox_pending(self, attempt: JoinAttempt, reason: str) -> None:
-        """End an attempt to join, unless the user's knock may still succeed.
+    async def _end_unless_pending(self, attempt: JoinAttempt, reason: str) -> None:
+        """End an attempt to join, unless an admin may still accept the user's request.
 
-        A knock is a join request that is left in the team's mailbox. An admin may accept a knock after the
-        link has expired, so the link's expiry alone does not end such an attempt.
+        An admin may accept a waiting request, or one in the team's mailbox, after the link has expired. So
+        the link's expiry alone does not end such an attempt.
         """
         mailbox_invitations = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
-        if reason != EXPIRED_MESSAGE or attempt.saved.text not in mailbox_invitations:
+        is_pending = attempt.awaits_admin or attempt.saved.text in mailbox_invitations
+        if reason != EXPIRED_MESSAGE or not is_pending:
             await self._end_attempt(attempt, reason)
 
     async def _end_for_admin_change(self, attempt: JoinAttempt, rival: AnyCircle) -> None:

@@ -25,11 +25,11 @@ from pkn_protocol.invitations.invitation import (
     with_helpers,
     with_onion,
 )
-from pkn_protocol.invitations.links import pin_of
+from pkn_protocol.invitations.links import link_key, pin_of
 from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.reach.onions import is_onion, onion_name
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
-from pkn_protocol.records.model import Record
+from pkn_protocol.teams.changes import MAX_LINK_USES
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local, range_of, shorten_addresses
@@ -40,7 +40,6 @@ from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.circles.control.section_checks import check_allows_links
-from pknd.social.circles.members.reader_links import add_reader_link, is_reader_invitation
 from pknd.social.circles.members.seats import is_invitation_suspended
 from pknd.social.circles.membership import find_managed_circle, managed_team, stored_membership
 from pknd.social.people.petnames import validate_petname
@@ -114,7 +113,10 @@ class InvitationService:
         minutes, petname, circle = self._check_request(request)
         # Given addresses lead to this computer, and a restored one may show an outdated team.
         if not (self._is_helper() or request.addresses or self._env.store.pause.is_active):
-            wanted = m.Host((), minutes, petname or "", circle or "", request.reader)
+            if circle is None:
+                wanted = m.Host(minutes=minutes, petname=petname or "")
+            else:
+                wanted = m.Host(link_minutes=minutes, uses=request.uses, circle=circle, reader=request.reader)
             saved = await self.servers.delegate(wanted, partial(self._store_hosted, wanted))
             if saved is not None:
                 return await self._announce_change(saved)
@@ -131,11 +133,12 @@ class InvitationService:
                 await self.remove(saved.number)
         view = self._people.view
         is_understood = not request.circle or request.circle in view.circles
-        if request.minutes and is_understood and self._is_helper() and not self._env.store.pause.is_active:
+        minutes = request.link_minutes if request.circle else request.minutes
+        if minutes and is_understood and self._is_helper() and not self._env.store.pause.is_active:
             team = audience_label(view, request.circle) if request.circle else None
             addresses = (request.address,) if request.address else ()
             wanted = shapes.InviteRequest(
-                request.minutes, request.petname or None, addresses, team, request.reader
+                minutes, request.petname or None, addresses, team, request.reader, request.uses or 1
             )
             try:
                 number = (await self.invite_here(wanted)).number
@@ -162,7 +165,7 @@ class InvitationService:
         kind = kind if circle is None else Kind.CIRCLE
         async with self._port_mapper.open_for_invitation():
             return await self._create_invitation(
-                kind, minutes, petname, given_addresses, circle, reader=request.reader
+                kind, minutes, petname, given_addresses, circle, reader=request.reader, uses=request.uses
             )
 
     def _check_request(self, request: shapes.InviteRequest) -> tuple[int, str | None, str | None]:
@@ -178,7 +181,14 @@ class InvitationService:
             circle = find_managed_circle(self._people.view, request.circle).id
             check_allows_links(self._people.view, self._people.view.circles[circle])
             if petname is not None:
-                raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
+                raise DomainError(ErrorCode.BAD_REQUEST, "a team's link names nobody", "leave out the name")
+            if not 1 <= request.uses <= MAX_LINK_USES:
+                message = f"a link admits from 1 to {MAX_LINK_USES} people"
+                raise DomainError(ErrorCode.BAD_REQUEST, message, "choose another number")
+        elif request.uses != 1:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "only a team's link admits several people", "name the team"
+            )
         elif request.reader:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a team has readers", "name the team")
         return minutes, petname, circle
@@ -233,6 +243,7 @@ class InvitationService:
         circle: str | None,
         *,
         reader: bool,
+        uses: int,
     ) -> shapes.Invitation:
         secret = self._env.random_bytes(SECRET_BYTES)
         circle_pin = b"" if circle is None else pin_of(secret, circle)
@@ -290,7 +301,7 @@ class InvitationService:
                 f"there is no room for {join_address(missing[0].host, missing[0].port)} in an invitation",
                 "give fewer or shorter addresses",
             )
-        return await self._store_invitation(content, petname, circle, reader=reader)
+        return await self._store_invitation(content, petname, circle, reader=reader, uses=uses)
 
     async def _store_invitation(
         self,
@@ -299,24 +310,17 @@ class InvitationService:
         circle: str | None = None,
         *,
         reader: bool = False,
+        uses: int = 1,
     ) -> shapes.Invitation:
-        records: list[Record] = []
-
         def store_invitation(db: sqlite3.Connection) -> SavedInvitation:
             saved = self._save_new(db, write_invitation(content), petname)
             if circle is not None and (known := known_circle(db, circle)):
-                members = managed_team(db, self._env, known)
-                if reader:
-                    records.extend(add_reader_link(db, self._env, members.team, saved))
-                else:
-                    members.add_invitation(db, self._env, saved)
+                managed_team(db, self._env, known).add_invitation(db, self._env, saved, uses, reader=reader)
                 saved = replace(saved, circle=circle)
                 set_invitation_circle(db, saved.number, circle)
             return saved
 
         invitation = await self._announce_change(await self._env.store.write(store_invitation))
-        if records:
-            await self._people.on_circles_changed(records)
         await self._env.store.pause.allow(f"invitation {invitation.number}")
         self._discovery_timer.renew()
         return invitation
@@ -401,13 +405,22 @@ class InvitationService:
             circle=saved.circle and audience_label(self._people.view, saved.circle),
             suspended=is_suspended,
             mailbox=content.mailbox,
-            reader=is_reader_invitation(self._people.view.teams.get(saved.circle or ""), saved),
             range=range_of(content, self._introducers.configured_address()),
             onion=onion_name(content.onion) if content.onion else None,
             server=server,
             needs_this_computer=is_for_guest and await self._env.store.read(self.servers.has_server),
             helpers=tuple(map(self._people.view.label, helpers)),
         )
+        if team := self._people.view.teams.get(saved.circle or ""):
+            key = link_key(content.secret).public
+            return replace(
+                description,
+                reader=key in team.reader_links,
+                uses=team.link_uses(key),
+                uses_left=team.uses_left(key),
+            )
+        if saved.circle:
+            return replace(description, uses_left=1)
         if content.is_for_server:
             return replace(
                 description,

@@ -162,6 +162,7 @@ def _refused_guest_names(box: Mailbox, team: LogCircle, now: int) -> list[str]:
         entry.message.knock
         for entry in box.entries
         if isinstance(entry.message, Refusal) and now - entry.found < SILENCE_ALERT_MS
+        if entry.message.state is JoinState.SUSPENDED
     }
     return [
         f"“{entry.message.name}”"

@@ -15,7 +15,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.invitations.links import link_key, pin_of
 from pkn_protocol.invitations.text import read_invitation
-from pkn_protocol.mailbox.bodies import FINAL_STATES, Knock, Refusal, make_knock
+from pkn_protocol.mailbox.bodies import REFUSAL_KINDS, Knock, Refusal, make_knock
 from pkn_protocol.mailbox.files import Cover, FileKind
 from pkn_protocol.mailbox.receipts import (
     is_recently_expired,
@@ -29,6 +29,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.teams.team import LogCircle
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.letters import OpenedLetter
 from pknd.network.mailbox.state import MailboxDependencies
@@ -123,8 +124,9 @@ async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mail
             and pin_of(link.secret, message.circle) == link.pin
         ):
             await deps.joiner.on_knock_refused(saved, message.state)
-            await storage.delete(knocks)
-            return False
+            if message.state is not JoinState.WAITING:
+                await storage.delete(knocks)
+                return False
     if not knocks and not env.store.pause.is_blocked(f"invitation {saved.number}"):
         await env.store.write(lambda db: mark_secret_sent(db, saved.number))
         name = view.names.get(view.me, "")
@@ -147,9 +149,15 @@ def late_guests(shelf: MailboxSnapshot) -> dict[AuthorId, LateGuest]:
             did_key(cover.author), request.name, team.links[cover.secret][0] + RETENTION_MS
         )
         for _, cover, request in unanswered_knocks(shelf)
-        if is_recently_expired(team, cover.secret, shelf.local_state.now)
+        if _is_late(team, cover, shelf.local_state.now)
         if cover.author not in team.people and not needs_admin_to_rejoin(team, cover.author)
     }
+
+
+def _is_late(team: LogCircle, knock: Cover, now: int) -> bool:
+    """Tell whether a knock's link has just expired, and no admin took up the request before."""
+    is_known = team.request_state(knock.secret, knock.author) is not None
+    return is_recently_expired(team, knock.secret, now) and not is_known
 
 
 async def answer_requests(
@@ -166,11 +174,12 @@ async def answer_requests(
     local_state = shelf.local_state
     is_changed = False
     records = list[Record]()
+    posted_refusals = {entry.message for entry in storage.entries if isinstance(entry.message, Refusal)}
 
     def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> MembershipDecision:
         guest = cover.author
         team = team_of(db, local_state.team.id) or local_state.team
-        has_just_expired = is_recently_expired(team, cover.secret, env.now())
+        has_just_expired = _is_late(team, cover, env.now())
         if has_just_expired and guest in team.people:
             decision: MembershipDecision = JoinState.ADMITTED, None
         elif has_just_expired and guest not in decisions and not needs_admin_to_rejoin(team, guest):
@@ -191,11 +200,11 @@ async def answer_requests(
             state, written_records = await env.store.write(partial(admit, cover=cover, request=request))
             is_changed = is_changed or written_records is not None
             records = records + (written_records or [])
-            if state in FINAL_STATES:
+            refusal = Refusal(local_state.team.id, name, state)
+            is_posted = state is JoinState.WAITING and refusal in posted_refusals
+            if state in REFUSAL_KINDS and not is_posted:
                 own_cover = Cover(cover.secret, local_state.me, local_state.device, local_state.now)
-                await storage.post_message(
-                    FileKind.REFUSAL, own_cover, Refusal(local_state.team.id, name, state)
-                )
+                await storage.post_message(REFUSAL_KINDS[state], own_cover, refusal)
         for person in leavers_to_remove(shelf):
             _, written_records = await env.store.write(
                 partial(answer_leave_request, env=env, audience=local_state.team.id, person=person)

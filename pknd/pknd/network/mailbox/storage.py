@@ -214,7 +214,7 @@ class MailboxStorage:
             return replace(entry, status=FileStatus.OPEN, cover=cover, message=message), None
 
         for entry in await self.find_unopened(
-            (FileKind.RECEIPT, FileKind.KNOCK, FileKind.REFUSAL), cover_secrets
+            (FileKind.RECEIPT, FileKind.KNOCK, FileKind.REFUSAL, FileKind.DECISION), cover_secrets
         ):
             await self.open(entry, read)
 

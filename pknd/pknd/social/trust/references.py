@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -36,8 +36,10 @@ _MAX_KEY_PREFIX_CHARS = 55
 """Text up to this length is only a prefix of a key. A whole did:key has 56 or 57 characters."""
 
 
-def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorId:
-    """Resolve a typed name or key to a person.
+def find_person(
+    db: sqlite3.Connection, view: PeopleView, typed: str, strangers: Iterable[AuthorId] = ()
+) -> AuthorId:
+    """Resolve a typed name or key to a person, who may also be one of these `strangers`.
 
     The name in a person's own profile is an unverified claim, and never matches. The error suggests such
     people instead.
@@ -50,7 +52,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
         return petname_holder
     if text.lower() in _SELF_NAMES:
         return view.me
-    people_by_key = {did_key(author): author for author in {*known_authors(db), view.me}}
+    people_by_key = {did_key(author): author for author in {*known_authors(db), *strangers, view.me}}
     if text.startswith("did:key:") and len(text) > _MAX_KEY_PREFIX_CHARS:
         # A whole key names its person even before anything of theirs is here.
         try:

@@ -36,13 +36,15 @@ class JoinState(IntEnum):
     """No such invitation: the secret is wrong, or the inviter has removed it."""
     EXPIRED = 2
     USED = 3
-    """The invitation is used up: another guest was admitted with it."""
+    """The invitation is used up: another guest was admitted with it, and no admin lets this one in."""
     NOT_NOW = 4
     """The inviter's machine cannot admit anybody at the moment."""
     SUSPENDED = 5
     """The invitation link is suspended, since it predates a member's removal or a restore from a backup."""
     FULL = 6
     """The circle has no room for another member."""
+    WAITING = 7
+    """The link is used up, and the guest's request waits for an admin's decision."""
 
 
 @message("join", 256 * KIB)
@@ -81,8 +83,11 @@ class Host(Message):
 
     kept: tuple[str, ...] = wire(list_of(_INVITATION_TEXT, _MAX_HOSTED), default=())
     minutes: int = wire(integer(1, 2**20), default=0)
-    """The lifetime of a new invitation, or 0 if none is wanted. The remaining fields describe it."""
+    """The lifetime of a new invitation for a friend, or 0 if none is wanted."""
     petname: str = wire(_NAME, default="")
+    link_minutes: int = wire(integer(1, 2**20), default=0)
+    """The lifetime of a new link into `circle`. A server that counts no uses ignores it."""
+    uses: int = wire(integer(1, 2**16), default=0)
     circle: str = wire(CIRCLE, default="")
     reader: bool = wire(FLAG, default=False)
     address: str = wire(_NAME, default="")

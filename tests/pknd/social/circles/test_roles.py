@@ -204,7 +204,9 @@ async def test_a_demoted_admin_keeps_the_past_and_a_link_admits_readers(tmp_path
 
         assert "can remove anybody" in await refused(set_role(anna, "Chiara", "admin"), "unconfirmed")
         await set_role(anna, "Chiara", "admin", yes=True)
-        link = await chiara.daemon.network.invitations.invite(InviteRequest(circle=CIRCLE, reader=True))
+        link = await chiara.daemon.network.invitations.invite(
+            InviteRequest(circle=CIRCLE, uses=2, reader=True)
+        )
         assert link.reader
         for one in (dario, bruno):
             await join(one, link.invitation)

@@ -58,7 +58,8 @@ async def recount_unread(request: web.Request) -> None:
 
 async def _count_unread(request: web.Request) -> int:
     news = request.app[CONTEXT].search.news
-    return await news.count_unread(with_searches=True) + len(await news.list_read_requests())
+    request_count = len(await news.list_read_requests()) + len(news.list_guests())
+    return await news.count_unread(with_searches=True) + request_count
 
 
 def is_seen_by_user(request: web.Request) -> bool:
@@ -101,6 +102,7 @@ async def _show_inbox(request: web.Request) -> web.StreamResponse:
         more_earlier=_more_earlier_address(earlier, earlier_lines_limit),
         offers_notifications=_offers_notifications(request),
         to_read=news.to_read,
+        guests=news.guests,
         searches=news.searches,
         searches_upto=news.searches_upto,
         digest=_inbox_digest(news),
@@ -147,6 +149,5 @@ async def _stream_unread_count(request: web.Request) -> web.StreamResponse:
 
 def _inbox_digest(news: News) -> str:
     # The text of a page may arrive after its entry, or lose words.
-    return digest(
-        (news.upto, news.total, news.to_read, news.searches, [line.mention_line for line in news.lines])
-    )
+    mention_lines = [line.mention_line for line in news.lines]
+    return digest((news.upto, news.total, news.to_read, news.guests, news.searches, mention_lines))

@@ -137,6 +137,10 @@ def _decision_notices(circle: Circle) -> Iterator[PageNotice]:
 
     if circle.returning:
         yield notice(AlertKind.CIRCLE_RETURN, "A former member asks to come back.")
+    elif circle.guests:
+        yield notice(AlertKind.CIRCLE_RETURN, "A guest asks to join.")
+    if circle.surplus:
+        yield notice(AlertKind.CIRCLE_SURPLUS, "A link admitted too many people.")
     if circle.voided:
         yield notice(AlertKind.CIRCLE_VOIDED, "Some people are out.")
     if circle.work and circle.work.withheld:

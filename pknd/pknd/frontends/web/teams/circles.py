@@ -35,7 +35,9 @@ from pknd.social.trust.audiences import audience_label, match_circles
 _MAX_RECENT_CHANGES = 8
 _MAX_NEWS = 200
 """The most page changes that are loaded for the list "Since your last visit"."""
-_ACTION_ROUTE_PATTERN = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
+_ACTION_ROUTE_PATTERN = (
+    "new|add|admit|refuse|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
+)
 _PendingNotices = dict[str, list[str]]
 """The warnings from the user's last action in each circle, by the circle's name.
 
@@ -245,6 +247,8 @@ async def _handle_action(notices: _PendingNotices, request: web.Request) -> web.
         return context.redirect_with_warnings(
             request, "/circles", [*confirmations.get(action, ()), *circle.warnings]
         )
+    if "inbox" in fields:
+        return redirect_to("/inbox")
     warnings = [warning for warning in circle.warnings if warning != circle.untold]  # A notice says that.
     # The form has a field in place of the flag.
     notices[circle.name] = [warning.partition("; --past")[0] for warning in warnings]
@@ -265,6 +269,8 @@ async def _run_action(context: WebContext, action: str, name: str, circle_reques
     actions_with_request: dict[str, Callable[[str, CircleRequest], Awaitable[Circle]]] = {
         "new": circles.create,
         "add": circles.add,
+        "admit": circles.admit_guests,
+        "refuse": circles.refuse_guests,
         "remove": circles.remove,
         "admin": circles.promote,
         "accept": circles.accept_withheld,

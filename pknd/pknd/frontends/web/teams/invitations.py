@@ -22,7 +22,7 @@ from pkn_protocol.invitations.message import InvitationMessage, write_message
 from pkn_protocol.invitations.text import is_friend_invitation, read_invitation
 from pknd.base.errors import DomainError
 from pknd.frontends.web.common.words import format_date_time
-from pknd.frontends.web.context import CONTEXT, form_field, redirect_to
+from pknd.frontends.web.context import CONTEXT, form_field, query_number, redirect_to
 from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.frontends.web.teams.circles import confirm_or_raise
 from pknd.frontends.web.teams.folders import BulkRun, begin_bulk_run
@@ -88,8 +88,10 @@ async def _create_invitation(request: web.Request, fields: Mapping[str, Any]) ->
     name = " ".join(form_field(fields, "name").split()) or None
     minutes = _VALIDITY_MINUTES_BY_PERIOD.get(form_field(fields, "lasts"))
     circle = form_field(fields, "circle") or None
+    is_for_readers = form_field(fields, "role") == "reader"
+    uses = query_number(fields, "uses") if form_field(fields, "uses") else 1
     invitation = await context.network.invitations.invite(
-        InviteRequest(minutes, name, circle=circle, reader=form_field(fields, "role") == "reader")
+        InviteRequest(minutes, name, circle=circle, reader=is_for_readers, uses=uses)
     )
     return redirect_to(f"/invitations/{invitation.number}")
 
@@ -156,6 +158,8 @@ async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.Strea
             return confirm_or_raise(request, error, fields.items(), back="/circles")
         if joining.circle is not None:
             return redirect_to("/circle?" + urlencode({"name": joining.circle.name}))
+        if joining.awaits_admin:
+            return redirect_to("/circles")
         return redirect_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
     peer = await context.network.peer_list.connect(ConnectRequest(address))
     return redirect_to("/people" if peer.author is None else f"/people/{peer.author}/meet")

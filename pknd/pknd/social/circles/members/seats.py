@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import sqlite3
+from dataclasses import replace
 
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.changes import Add
+from pkn_protocol.teams.changes import READER, Add, GuestRequest
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, LogCircle
-from pknd.social.circles.members.reader_links import role_from_link
 from pknd.social.circles.members.rejoin_requests import (
     has_asked_to_rejoin,
     needs_admin_to_rejoin,
@@ -53,7 +53,8 @@ def admit_guest(
 ) -> MembershipDecision:
     """Add an invited guest to a circle if the invitation is valid. The guest may read earlier items.
 
-    If `allow_expired`, also accept an invitation that has expired but is otherwise valid.
+    If its uses are gone, record her request for the admins instead. `allow_expired` is an admin's yes to a
+    guest whose invitation has expired but is otherwise valid.
     """
     me = env.keys.author
     circle = known_circle(db, audience)
@@ -74,11 +75,15 @@ def admit_guest(
             state = JoinState.EXPIRED
         else:
             state = JoinState.SUSPENDED if members.is_suspended(db, env, saved) else JoinState.ADMITTED
+    decided = circle.request_state(key, guest) if isinstance(circle, LogCircle) else None
+    is_in = circle.has_past(guest) or decided is JoinState.ADMITTED
+    if is_in or (guest in circle.people and _has_rejoined(db, circle, guest)):
+        # The first answer may have been lost. The admin who added a person chose what they read.
+        return JoinState.ADMITTED if is_admin else JoinState.NOT_NOW, None
+    if decided is not None and state is not JoinState.SUSPENDED:
+        return decided, None
     if not is_admin:
         return JoinState.NOT_NOW if state is JoinState.ADMITTED else state, None
-    if circle.has_past(guest) or (guest in circle.people and _has_rejoined(db, circle, guest)):
-        # The first answer may have been lost. The admin who brought a person back chose what they read.
-        return JoinState.ADMITTED, None
     if state is not JoinState.ADMITTED and not (allow_expired and state is JoinState.EXPIRED):
         return state, None
     if needs_admin_to_rejoin(circle, guest):
@@ -87,10 +92,20 @@ def admit_guest(
     is_offer = saved in own_invitations[:1] and OFFERED_TEAM.of(audience).exists(db)
     if is_offer and not mark_joined(db, own_invitations[0].number, guest, name, env.now()):
         return JoinState.USED, None
-    name = circle.names.get(guest) or unused_name(circle, name)
-    return managed_team(db, env, circle).admit(
-        db, env, Add(guest, name, role=role_from_link(circle, key, guest))
-    )
+    managed = managed_team(db, env, circle)
+    request = GuestRequest(key, guest, name)
+    if state is JoinState.EXPIRED:
+        return managed.admit(db, env, seat_for(managed.team, request))
+    if not managed.team.uses_left(key):
+        return managed.record_request(db, env, request)
+    return managed.admit(db, env, replace(seat_for(managed.team, request), link=key))
+
+
+def seat_for(team: LogCircle, guest: GuestRequest) -> Add:
+    """Build a guest's seat, with the past and a name of her own. A link never changes a member's role."""
+    is_new_reader = guest.key in team.reader_links and guest.person not in team.people
+    name = team.names.get(guest.person) or unused_name(team, guest.name)
+    return Add(guest.person, name, role=READER if is_new_reader else None)
 
 
 def _has_rejoined(db: sqlite3.Connection, circle: AnyCircle, member: AuthorId) -> bool:
