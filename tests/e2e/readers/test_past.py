@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from random import Random
+from urllib.request import urlopen
 
 import pytest
 
@@ -158,6 +159,18 @@ def by_parcel(anna, bea, audience, seed, folder):
             history.assert_only_present(bea)
 
 
+def by_feed(anna, _bea, audience, seed, folder):
+    with running(anna):
+        address = anna.pkn("feed", "serve")["address"]
+        history = History(anna, audience, seed)
+        anna.pkn("export", "feed", str(folder / "feed.xml"))
+        with urlopen(address) as reply:
+            served = reply.read().decode()
+        for feed in (served, (folder / "feed.xml").read_text("utf-8")):
+            texts = history.present - set(history.comments.values())
+            assert {word for word in history.written if word in feed} == texts
+
+
 @sizes("seeds", [1], range(1, 9))
 @pytest.mark.parametrize(
     ("path", "audience"),
@@ -168,6 +181,7 @@ def by_parcel(anna, bea, audience, seed, folder):
         (by_a_go_between, "public"),
         (by_bundle, "public"),
         (by_parcel, "trusted"),
+        (by_feed, "public"),
     ],
 )
 def test_no_replaced_word_reaches_a_later_reader(tmp_path: Path, path, audience: str, seeds) -> None:

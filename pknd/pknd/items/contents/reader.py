@@ -270,14 +270,15 @@ class ContentReader:
             read_ahead.close()
 
     async def _file_changed_by_author_error(self, version: StoredRecord) -> DomainError:
-        """Build the error that says that an item's author has changed or removed its file."""
+        """Build the error for a content that its author's computer no longer gives."""
         reloaded_version = await self._env.store.read(lambda db: get_record(db, version.record.id))
+        if reloaded_version is None or reloaded_version.head:
+            problem = "its author has changed or removed the file, and no connected computer has the original"
+            return DomainError(ErrorCode.UNREACHABLE, problem, "ask the author to publish it again")
         return DomainError(
             ErrorCode.UNREACHABLE,
-            "its author has changed or removed the file, and no connected computer has the original",
-            "ask the author to publish it again"
-            if reloaded_version is None or reloaded_version.head
-            else Notice(
+            "this version was replaced before it reached you, and no connected computer gives it",
+            Notice(
                 "there is a newer version",
                 NextStep(Step.GET_CONTENT, {"item": cid_text(version.record.item_id)}),
             ),
