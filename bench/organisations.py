@@ -233,6 +233,8 @@ def _dealt(held: Collection, staff: int, folder: Path) -> Iterator[dict[Node, se
             link = admin.run("invite", "--team", "staff", "--uses", str(len(colleagues))).stdout.strip()
             for colleague in colleagues:
                 colleague.pkn("join", link)
+            for member in (admin, *colleagues):
+                member.pkn("team", "friends", "staff", "on")
         for node, other in between:
             node.control.call(
                 CONNECT, ConnectRequest(started.enter_context(delay_line(other.address, RTT_MS / 2000)))

@@ -55,7 +55,7 @@ class Typist:
     def join(self, draft: Event) -> None:
         words = " ".join(one["steps"] for one in draft["batches"][draft["known"] :])
         share = {"tab": draft["shares"][0][0]["tab"], "steps": words}
-        self.tab.merge_earlier_draft(draft["key"], self.head, [share])
+        self.tab.merge_earlier_draft(draft["key"], draft["known"], self.head, [share])
 
     async def done(self) -> Published:
         live, key = self.person.daemon.items.live, self.last["draft"]["key"]

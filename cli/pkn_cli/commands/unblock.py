@@ -15,7 +15,6 @@ from pkn_protocol.control.people import UNBLOCK
 def unblock(app: App, person: str) -> None:
     """Unblock a person.
 
-    They become a stranger again, and keep the name that you gave them. As after an untrust, a friend's vouch
-    does not bring them your searches. Undo: pkn block.
+    They become a stranger again, and keep the name that you gave them. Undo: pkn block.
     """
     run_person_action(app, UNBLOCK.of(person), undo=["block"])

@@ -21,6 +21,7 @@ from pknd.exporting.team import TeamExport
 from pknd.items.contents.reader import ContentReader
 from pknd.items.publishing.consent import check_readers_are_agreed
 from pknd.social.people.service import People
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 
 
@@ -45,5 +46,6 @@ class ExportService:
                 yield step
 
     def export_bundle(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
-        check_readers_are_agreed()
+        if request.to == TRUSTED:
+            check_readers_are_agreed()
         return BundleExport(self._env, self._people, self._contents).run(request)

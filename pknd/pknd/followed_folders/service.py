@@ -109,8 +109,6 @@ class FollowedFolderService:
     async def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import a folder and follow it from then on."""
         folder = await self._folder_from_request(request)
-        if folder.audience != PRIVATE:
-            check_readers_are_agreed()
         if refusal := await run_in_own_thread(partial(mailbox_import_error, folder.path)):
             raise refusal
         scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, folder, frozenset()))
@@ -155,6 +153,8 @@ class FollowedFolderService:
         ]
         if is_new and folder.audience is None:
             folder = await self._with_remembered_readers(folder)
+        if folder.audience != PRIVATE:
+            check_readers_are_agreed()
         await self._env.store.write(
             partial(ensure_set_stored, view=self._importer.people, audience=folder.audience)
         )

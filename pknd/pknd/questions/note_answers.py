@@ -372,7 +372,7 @@ def _reason_cannot_enclose(view: PeopleView, person: AuthorId, other_side: Other
         return f"{friend_name}'s pkn passes no note or invitation of yours on to {other_side.name}"
     if other_side and other_side.problem:
         return f"{other_side.name} would not get it: {other_side.problem}"
-    if person not in view.neighbours:
+    if person not in view.friends_and_colleagues:
         return f"{friend_name} is no friend or colleague of yours, so a note might never arrive"
     return None
 

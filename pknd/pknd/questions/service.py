@@ -120,7 +120,7 @@ class Referrals:
         notes = describe_own(guesses.own_notes)
         team_pages = describe_own(guesses.team_pages)
         solved = tuple(_as_matching_note(earlier, earlier.author) for earlier in guesses.solved)
-        can_enclose_note = owner != view.me and owner in view.neighbours
+        can_enclose_note = owner != view.me and owner in view.friends_and_colleagues
         referral = referral_in(record)
         if referral is None:
             forwarding_info = self._describe_forwarding(db, view, question, owner, guesses.people)

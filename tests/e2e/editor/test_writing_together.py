@@ -143,7 +143,9 @@ def test_a_third_writer_gets_no_deleted_words_and_the_others_words_stay_apart(
                     expect(visual(reading)).not_to_contain_text(word)
                 caret_behind(his, "Oven door")
                 his.keyboard.insert_text(" seal")
-                expect(visual(hers)).to_contain_text("door seal")
+                select(his, "door")
+                his.keyboard.press("Control+b")
+                expect(visual(hers).locator("strong", has_text="door")).to_be_visible()
 
                 late = tabs.enter_context(tab(chromium, chiara, path))
                 expect(visual(late)).to_contain_text("Oven door seal")

@@ -201,19 +201,21 @@ def test_a_backup_of_the_released_program_is_restored_and_reviewed(tmp_path: Pat
         assert all("status --review" in anna.run(command).stdout for command in ("status", "doctor"))
         shared = anna.publish("# Beans\n", "--yes")
         (folder := tmp_path / "notes").mkdir()
+        (folder / "peas.md").write_text("# Peas\n")
         for words in (
             ("publish", "-"),
             ("edit", shared, "--title", "Peas"),
             ("comment", shared, "Peas"),
-            ("move", diary["id"], "--to", "trusted"),
+            ("import", str(folder), "--to", "trusted"),
             ("follow", str(folder), "--to", "trusted"),
             ("export", "bundle", str(tmp_path / "all.pkn"), "--to", "trusted"),
         ):
             refused = anna.run(*words, text="# Peas\n")
             assert refused.returncode == 1, words
-            assert "you trust Bruno; garden has Bruno" in refused.stderr or words[0] == "move"
+            assert "you trust Bruno; garden has Bruno" in refused.stderr
         assert anna.query("Peas") == []
-        anna.publish("# Lentils\n", "--to", "private")
+        anna.pkn("follow", str(folder))
+        assert [hit["audience"] for hit in anna.query("Peas")] == ["private"]
         anna.pkn("move", shared, "--to", "private", "--yes")
         assert "garden: Bruno" in anna.run("status", "--review").stdout
         assert anna.pkn("status", "--review")["waiting"]

@@ -46,6 +46,9 @@ def test_a_stranger_finds_her_own_public_notes_alone(people):
     sam.connect(anna)
     assert titles(sam, "insulin", "--everyone") == {"By Anna"}
     assert not knows(sam, bea) and not knows(sam, dora)
+    bea.trust(sam)
+    bea.pkn("vouch", sam.pkn("status")["id"])
+    assert titles(sam, "insulin", "--everyone") == {"By Anna"}
 
 
 @pytest.mark.parametrize("is_vouched", [False, True])

@@ -104,9 +104,18 @@ export function compared(doc: Node, target: Node): { blocks: Change; words: Chan
   });
 }
 
+/** A word stays its writer's if another makes it bold. A link's address is words too, and so stays. */
+function unformatted(doc: Node): Node {
+  const tr = new Transform(doc);
+  for (const type of Object.values(doc.type.schema.marks))
+    if (type.name !== "link") tr.removeMark(0, doc.content.size, type);
+  return tr.doc;
+}
+
 /** Take out of `middle` the words that were typed after `first`, and are deleted in `last`. */
 export function withoutPassingWords(first: Node, middle: Node, last: Node): Node {
-  const lackedBy = (doc: Node) => compared(doc, middle).flatMap((run) => run.words);
+  const plain = unformatted(middle);
+  const lackedBy = (doc: Node) => compared(unformatted(doc), plain).flatMap((run) => run.words);
   const deleted = lackedBy(last);
   const tr = new Transform(middle);
   for (const typed of lackedBy(first))

@@ -266,7 +266,8 @@ export class Session {
       const { head, confirmed, isBeforeStart } = draft.line;
       if (draft !== this.draft || offered === head || isBeforeStart) return;
       offered = head;
-      this.desk.send({ type: "join", key: earlier.key, head, batches: batchesOf(stages, confirmed) });
+      const { key, known } = earlier;
+      this.desk.send({ type: "join", key, known, head, batches: batchesOf(stages, confirmed) });
     };
     draft.line.needsStart = true;
     this.offer();

@@ -38,7 +38,7 @@ from pknd.importing.kept_back.item_limits import ATTACHMENT_LIMIT, limit_of, put
 from pknd.items.audience_changes.service import AudienceChanger
 from pknd.items.audience_changes.wording import describe_history
 from pknd.items.deleting.plans import has_other_authors
-from pknd.items.publishing.consent import current_consent
+from pknd.items.publishing.consent import check_readers_are_agreed, current_consent
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import (
     check_widening,
@@ -258,6 +258,8 @@ class FolderReaders:
     async def _apply(self, plan: _FolderPlan) -> AsyncGenerator[Progress | dict[Cid, UnmovedItem], None]:
         """Change the items one by one. Yield progress, and last the items that could not be changed."""
         store = self._env.store
+        if plan.audience != PRIVATE:
+            check_readers_are_agreed()
         await store.write(partial(ensure_set_stored, view=self._importer.people, audience=plan.audience))
         for folder in plan.contents.disk_folders:
             choice = FolderChoice(folder, plan.audience, self._env.now())

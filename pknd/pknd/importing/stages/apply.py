@@ -47,8 +47,10 @@ from pknd.importing.structure.ordering import apply_navigations
 from pknd.importing.structure.relinking import relink
 from pknd.importing.unchosen import list_choices_to_remember
 from pknd.items.editing.filing import move_to_folders
+from pknd.items.publishing.consent import check_readers_are_agreed
 from pknd.items.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.items.sources.planning import FilePlan
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.settings import ASKED_GUESS, UNSHOWN_KNOWN
 from pknd.storage.store.sources.kept_back import hash_path
@@ -144,7 +146,10 @@ async def apply_plan(
 
 async def _store_findings(job: ImportJob, scan: ImportScan, matched: MatchedFiles, plan: ImportPlan) -> None:
     store = job.env.store
-    for choice in await asyncio.to_thread(list_choices_to_remember, job, scan):
+    choices = await asyncio.to_thread(list_choices_to_remember, job, scan)
+    if any(choice.audience != PRIVATE for choice in choices):
+        check_readers_are_agreed()
+    for choice in choices:
         await store.write(partial(remember_choice, choice=choice))
     if matched.kept_back_check.has_changes:
         await store.write(partial(matched.kept_back_check.save, now=job.env.now()))

@@ -75,7 +75,7 @@ class Tab:
             raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MAX_RUN_BATCHES} batches are expected")
         self._submit(head, [self._parse_batch(raw_batch) for raw_batch in batches])
 
-    def merge_earlier_draft(self, key: str, head: str, batches: Sequence[object]) -> None:
+    def merge_earlier_draft(self, key: str, known_count: int, head: str, batches: Sequence[object]) -> None:
         """Merge an older draft into the current draft.
 
         `key` identifies the older draft by the id of its last edit. `head` is the id of the current draft's
@@ -85,7 +85,9 @@ class Tab:
         Vector clocks then count the older draft's edits as merged.
         """
         draft = next((draft for draft in self.room.earlier_drafts() if draft.tree.head.hex() == key), None)
-        if draft is None:
+        known = self.room.known_clock()
+        # Steps that were computed before a part of the draft came in would bring that part again.
+        if draft is None or known_count != _count_known_batches(draft.tree, known):
             return
         last_by_tab = {batch.tab: batch for batch in draft.tree.batches(draft.tree.line)}
         merged = []
@@ -94,7 +96,6 @@ class Tab:
             if (last := last_by_tab.pop(from_hex(fields.get("tab"), b.TAB_BYTES), None)) is None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "the earlier draft has no such tab")
             merged.append(replace(last, steps=_checked_text(fields.get("steps"), b.MAX_STEP_BYTES)))
-        known = self.room.known_clock()
         merged += (replace(batch, steps="") for batch in last_by_tab.values() if not batch.is_in(known))
         self._submit(head, merged[: b.MAX_RUN_BATCHES])
 

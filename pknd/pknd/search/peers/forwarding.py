@@ -8,7 +8,6 @@ from contextlib import closing
 from dataclasses import replace
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.control.query import Scope
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
 from pknd.network.channel.connection import Connection, slowest_rtt_seconds
@@ -143,8 +142,7 @@ class Forwarder:
             other
             for device, other in self._network.connections.items()
             if device != connection.peer.device
-            and other.peer.author in view.trust_network
-            and view.may_ask(other.peer.author, Scope.HORIZON)
+            and (other.peer.author in view.trusted or other.peer.author == view.me)
             and seen_hash(device, ask.query_id) not in seen_hashes
         ]
         return sorted(

@@ -160,9 +160,8 @@ class Recipients:
 
     def _people_to_await(self) -> frozenset[AuthorId]:
         """Return the friends and colleagues who may add something. The others seldom connect."""
-        view = self._view
-        people = people_to_ask(view, self._audience, self._scope) & (view.trusted | view.queried_colleagues)
-        return people - self._people_with_nothing_new()
+        scope = Scope.HORIZON if self._scope is Scope.EVERYONE else self._scope
+        return people_to_ask(self._view, self._audience, scope) - self._people_with_nothing_new()
 
     def _searched_audiences(self) -> list[str]:
         if self._readers is not None:

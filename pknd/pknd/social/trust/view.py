@@ -420,20 +420,18 @@ class PeopleView:
     def confidants(self) -> frozenset[AuthorId]:
         """The people who may learn of the user's friends. A colleague needs her yes to a common team."""
         colleagues = (self.readers(team) for team in self.circles if self.friend_sharing.get(team))
-        return (self.trust_network - self.mere_colleagues).union(*colleagues)
+        return self.trusted.union({self.me}, *colleagues)
 
     def authors_shown_to(self, asker: AuthorId) -> frozenset[AuthorId]:
         """Return the authors whose items may answer a person's search, which tells whom the user knows."""
         if asker in self.confidants:
             return self.neighbours
-        if asker not in self.neighbours:
-            return frozenset((self.me, asker))
         common_teams = (people for people in self.colleagues.values() if asker in people)
-        return self.circle_only_people.union({self.me}, *common_teams)
+        return frozenset((self.me, asker)).union(*common_teams)
 
     @cached_property
     def neighbours(self) -> frozenset[AuthorId]:
-        """Everyone whose machines this daemon connects to, and whose records it stores."""
+        """Everyone whose records this daemon stores: the trust network, and the user's colleagues."""
         return self.trust_network | self.circle_only_people
 
     @cached_property

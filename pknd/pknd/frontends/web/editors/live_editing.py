@@ -159,8 +159,14 @@ async def _forward_messages(socket: web.WebSocketResponse, tab: Tab) -> None:
                 tab.submit_edits(head, batches)
             case {"type": "point", "cursor": str(cursor)}:
                 tab.move_cursor(cursor)
-            case {"type": "join", "key": str(key), "head": str(head), "batches": [_, *_] as batches}:
-                tab.merge_earlier_draft(key, head, batches)
+            case {
+                "type": "join",
+                "key": str(key),
+                "known": int(known),
+                "head": str(head),
+                "batches": [_, *_] as batches,
+            }:
+                tab.merge_earlier_draft(key, known, head, batches)
             case {"type": "forget", "key": str(key)}:
                 # The tab leaves right after Discard. A draft in which others write stays.
                 with suppress(DomainError):

@@ -168,7 +168,12 @@ export class Together {
     }
     if (event.type === "draft" && this.session.wouldLose(event.held)) return this.loseSteps();
     if (event.type === "earlier") {
+      // A colleague's shorter copy of a draft may have come in first.
+      const outdated = event.drafts.filter(({ key, known }) =>
+        this.earlier.some((old) => old.key === key && old.known !== known),
+      );
       this.earlier = event.drafts;
+      for (const draft of outdated) if (this.agreed.delete(draft.key)) this.bringIn(draft);
       for (const key of this.session.joining.keys())
         if (!event.drafts.some((one) => one.key === key)) this.session.joining.delete(key);
       for (const one of event.drafts) if (!one.ask) this.bringIn(one);
