@@ -36,6 +36,7 @@ COMMANDS: dict[str, CommandEntry] = {
         ("web", "Open pkn in the browser."),
         ("peers", "List who is there, and say why somebody is not."),
         ("connect", "Connect to a computer by its address."),
+        ("visible", "Choose the networks in which strangers see you."),
         ("log", "Show the latest events of your daemon."),
     ),
     **_section_entries(

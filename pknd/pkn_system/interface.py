@@ -393,6 +393,10 @@ class Network(ABC):
         """Return the IPv4 address of the default route's router."""
 
     @abstractmethod
+    def routers(self) -> dict[str, str]:
+        """Map the IPv4 router of each default route to its hardware address, or to "" if that is unknown."""
+
+    @abstractmethod
     def has_desktop_proxy(self) -> bool:
         """Tell whether the desktop's settings name a proxy that `getproxies` misses, as by a PAC file.
 

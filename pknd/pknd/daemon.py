@@ -98,7 +98,8 @@ class Daemon:
         self.frontends = FrontendServices(
             storage, self.social, self.network, self.items, self.search, self.import_export, stop=self.stop
         )
-        self.cleanups = Cleanups(Upgrade(storage.env, self.social.people, self.network, self.items.publisher))
+        upgrade = Upgrade(storage.env, self.social.people, self.network, self.items.publisher, storage.config)
+        self.cleanups = Cleanups(upgrade)
 
     async def _listen_for_peers(self) -> None:
         """Load the saved peers, and open the port for other machines."""
@@ -106,6 +107,7 @@ class Daemon:
         network = self.network
         # Before the loops, so that those that wait for peers see the first dials.
         await network.directory.load_saved_peers()
+        await network.visibility.load()
         listen_setting = await config.setting("listen")
         may_wait = listen_setting.source is SettingSource.FILE
         # Upward: peers' messages go to several subsystems, so the highest of them has the handlers.

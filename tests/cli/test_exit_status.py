@@ -21,6 +21,7 @@ LINES = {
     "id": "id",
     "peers": "peers x",
     "connect": "connect x",
+    "visible": "visible",
     "log": "log",
     "publish": "publish https://example.org/",
     "import": "import .",

@@ -135,7 +135,11 @@ class Internet:
 
     def home(self, *, random_ports: bool = False, resets: bool = False) -> Site:
         home = self.site()
-        home.namespace.ip("link add lan up type bridge", "address add 192.168.1.1/24 dev lan")
+        # Without a hardware address of its own, a bridge changes it as machines come and go.
+        hardware = f"02:00:00:00:01:{home.number:02x}"
+        home.namespace.ip(
+            f"link add lan up address {hardware} type bridge", "address add 192.168.1.1/24 dev lan"
+        )
         home.namespace.switch("ipv4/ip_forward", 1)
         if self._ipv6:
             home.namespace.ip(f"address add 2001:db8:{home.number}::1/64 dev lan")

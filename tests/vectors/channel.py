@@ -295,7 +295,7 @@ def local(name: str, port: int) -> Local:
     body = Device(DeviceId(device.public), name, countersign_device(me, device, TIME))
     record = sign_record(author=me, key=author, time=TIME, kind="device", body=body)
     certificate = sha256(f"certificate of the {name}".encode()).digest()
-    return Local(me, device, record.block, "pkn/vectors", certificate, port)
+    return Local(me, device, record.block, "pkn/vectors", certificate, port, greatest_version=2)
 
 
 def _handshake() -> Json:
@@ -314,7 +314,31 @@ def _handshake() -> Json:
         "signed_by_server": signed_message(SERVER, transcript, *hellos).hex(),
         "with_record": _end(client, server, hellos, None),
         "without_record": _end(client, server, hellos, server.device_record),
+        "anonymous": _anonymous_handshake(client, server, hellos),
     }
+
+
+def _anonymous_handshake(client: Local, server: Local, hellos: tuple[m.Hello, m.Hello]) -> Json:
+    """The same two in version 3. The server names no author, and the client has a pass that names it."""
+    dialling = ClientHandshake(
+        replace(client, greatest_version=3),
+        nonce=hellos[0].nonce,
+        token=sha256(b"token of the client").digest(),
+        certificate=server.certificate,
+        certificate_key=server.device_key.public,
+        person=server.author,
+    )
+    token = sha256(b"token of the server").digest()
+    listening = ServerHandshake(
+        replace(server, greatest_version=3), nonce=hellos[1].nonce, token=token, is_anonymous=True
+    )
+    hello, _ = listening.receive(dialling.start())
+    proof = dialling.receive(hello)
+    if not isinstance(proof, m.Proof):
+        raise TypeError("a proof is expected")
+    messages = {"client_hello": dialling.start(), "server_hello": hello, "proof": proof}
+    messages["welcome"], _ = listening.receive(proof)
+    return {name: _frame(message) for name, message in messages.items()}
 
 
 def _end(client: Local, server: Local, hellos: tuple[m.Hello, m.Hello], known: bytes | None) -> Json:

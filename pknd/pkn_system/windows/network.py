@@ -61,6 +61,13 @@ class WindowsNetwork(Files, Privacy, Processes, Network):
             command_output(f"{win32api.GetSystemDirectory()}\\route.exe", "print", "-4")
         )
 
+    def routers(self) -> dict[str, str]:
+        from pkn_system.gateways import command_output, gateways_of_windows, with_hardware_addresses
+
+        folder = win32api.GetSystemDirectory()
+        gateways = gateways_of_windows(command_output(f"{folder}\\route.exe", "print", "-4"))
+        return with_hardware_addresses(gateways, command_output(f"{folder}\\arp.exe", "-a"))
+
     def has_desktop_proxy(self) -> bool:
         # "Automatically detect settings" tells nothing, since every Windows has it turned on.
         for root in (winreg.HKEY_CURRENT_USER, winreg.HKEY_LOCAL_MACHINE):

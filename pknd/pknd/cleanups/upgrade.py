@@ -10,6 +10,7 @@ from pkn_protocol.values import value_class
 from pknd.items.publishing.publisher import Publisher
 from pknd.network.wiring import NetworkServices
 from pknd.social.people.service import People
+from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.database import report_upgrade
 
@@ -25,6 +26,7 @@ class Upgrade:
     people: People
     network: NetworkServices
     publisher: Publisher
+    config: ConfigFile
 
     async def report(self, progress: str) -> None:
         """Show progress. `pkn up` waits for as long as it changes."""

@@ -16,10 +16,8 @@ from pkn_protocol.control.status import (
     OpenConsent,
     OpenDefault,
     ParcelsState,
-    SettingSource,
     Status,
 )
-from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import did_key
 from pkn_system import system
 from pknd.base import descriptors, log
@@ -41,13 +39,6 @@ from pknd.storage.store.records.lookup import lead_counts, store_counts
 from pknd.storage.store.records.quotas.retention import block_file_bytes, disk_usage, index_bytes
 from pknd.storage.store.settings import NOTICE_READ
 from pknd.storage.wiring import StorageServices
-
-_NAME_VISIBLE_DEFAULT_NOTICE = OpenDefault(
-    "hidden", "true", "strangers in your network, as in a café, can see your name"
-)
-_OPEN_PORT_DEFAULT_NOTICE = OpenDefault(
-    "open_port", "false", "once you invite, join or trust somebody, pkn asks your router to open a port"
-)
 
 
 class StatusReport(AlertList):
@@ -82,17 +73,10 @@ class StatusReport(AlertList):
         self.add_check(network.readership.alerts, slow=True)
 
     async def exposing_defaults(self) -> tuple[OpenDefault, ...]:
-        """List the settings that are still at their default, and that expose this computer to strangers."""
-        config = self._config.config
-        if config.listen.host is not None and is_loopback(config.listen.host):
-            return ()
-        candidates = (
-            (_NAME_VISIBLE_DEFAULT_NOTICE, _OPEN_PORT_DEFAULT_NOTICE)
-            if config.reach == "direct"
-            else (_NAME_VISIBLE_DEFAULT_NOTICE,)
-        )
-        sources = {default: (await self._config.setting(default.setting)).source for default in candidates}
-        return tuple(default for default in candidates if sources[default] is SettingSource.DEFAULT)
+        """Say where this computer is visible now only because its first start was there."""
+        ranges = self._network.visibility.chosen_unasked()
+        text = f"strangers can see your name in this network ({join_with_and(ranges)}), and in no other"
+        return (OpenDefault("hidden", "true", text),) if ranges else ()
 
     def open_consents(self) -> Iterator[OpenConsent]:
         parcels = self._network.courier.state()
@@ -189,6 +173,7 @@ class StatusReport(AlertList):
             removed=self._people.is_this_device_removed,
             alerts=alerts,
             defaults=await self.exposing_defaults(),
+            asks_network=bool(self._network.visibility.open_question()),
             leads=await self._report_leads(),
             consents=tuple(self.open_consents()),
             teams_to_ask_about=await self.teams_to_ask_about(),

@@ -75,7 +75,9 @@ class FrontendServices:
         env = self._env
         people = social.people
         # `self.services` contains these two services, so they look it up later.
-        self.browser: WebInterface = WebInterface(env, self._config, services=lambda: self.services)
+        self.browser: WebInterface = WebInterface(
+            env, self._config, network.visibility, services=lambda: self.services
+        )
         self.review: SharingReview = SharingReview(
             env, people, services=lambda: self.services, on_resumed=people.changed.notify
         )
@@ -126,7 +128,6 @@ class FrontendServices:
         report.add_check(network.device_invitations.servers.alerts)
         report.add_check(import_export.folders.list_alerts)
         report.add_check(lambda: deleted_file_alerts(env))
-        report.add_check(network.port_mapper.alerts)
         report.add_check(network.reach.tor.alerts)
         report.add_check(network.channel.routes.alerts)
         report.add_check(self.newer_releases.alerts)

@@ -12,10 +12,11 @@ from contextlib import suppress
 from functools import partial
 
 from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.control.people import Found
 from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Device, Record
 from pkn_protocol.records.settings import ADDRESS
 from pkn_protocol.trust.leads import lead_texts_room
 from pkn_system import system
@@ -42,7 +43,7 @@ from pknd.network.devices.servers import InvitedServers
 from pknd.network.invitations.accepting import JoinService
 from pknd.network.invitations.addresses import own_addresses
 from pknd.network.invitations.admission import InvitationHost, PersonAdmission
-from pknd.network.invitations.hiding import HiddenModeFilter
+from pknd.network.invitations.hiding import StrangerGate
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.joining import Joiner, PersonAcceptance
 from pknd.network.invitations.leaving import MembershipRequests
@@ -53,6 +54,7 @@ from pknd.network.mailboxes import Mailboxes
 from pknd.network.parcels.courier import Courier
 from pknd.network.parcels.dependencies import ParcelDependencies
 from pknd.network.parcels.keeper import ParcelKeeper
+from pknd.network.peers.address_book import AddressEntry
 from pknd.network.peers.ban_list import BanList
 from pknd.network.peers.call_rule import CallScope, call_scope
 from pknd.network.peers.clocks import ClockMonitor
@@ -62,12 +64,13 @@ from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.interfaces import describe_links
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.listing import PeerList
-from pknd.network.peers.mdns import LocalDiscovery
+from pknd.network.peers.mdns import FoundInstance, LocalDiscovery
 from pknd.network.peers.network_watch import POLL_SECONDS, REASON_SLEPT, NetworkWatch
 from pknd.network.peers.observer import NetworkObserver
 from pknd.network.peers.redating import DateRepairer
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.peers.successors import Successors
+from pknd.network.peers.visibility import Visibility
 from pknd.network.port_mapping.mapper import PortMapper, expects_others
 from pknd.network.reach.holders import reach_holder
 from pknd.network.reach.report import ReachReporter
@@ -131,9 +134,9 @@ class NetworkServices:
         self._create_content_services(storage)
         self._create_record_writers()
         self._create_invitation_services()
-        self._create_hidden_mode()
         self._remember_initial_settings()
         self._create_join_services()
+        self._create_gate()
         self._create_parcel_services()
         self._create_mailboxes(storage)
         self._create_social_services()
@@ -176,8 +179,11 @@ class NetworkServices:
             on_change=self._on_network_changed,
             open_event_socket=system.address_events,
         )
+        self.visibility: Visibility = Visibility(
+            env, self._config, lambda: self.dialer.uncalled_hosts(), self._on_visibility_changed
+        )
         # The call scope and the lambda use services that are created later, because those need the dialer.
-        self.dialer = Dialer(
+        self.dialer: Dialer = Dialer(
             env.keys.device,
             self.channel,
             clock=env.monotonic,
@@ -185,7 +191,8 @@ class NetworkServices:
             known_devices=self.candidates.devices,
             describe=self.candidates.describe,
             call_scope=self._call_scope,
-            has_moved=self._network_watch.has_pending_change,
+            may_call=self._may_call,
+            has_moved=self._has_moved,
             wall_clock=env.now,
             on_wrong_device=lambda *found: self.successors.on_wrong_device(*found),
         )
@@ -199,7 +206,8 @@ class NetworkServices:
         self.discovery = LocalDiscovery(
             env.keys.device,
             random_bytes=env.random_bytes,
-            on_found=self.dialer.on_announcement,
+            owner=env.keys.author,
+            on_found=self._on_announcement,
             on_lost=self.dialer.forget_instance,
         )
         channel.is_lan_denied = self.discovery.probe_denial
@@ -322,18 +330,27 @@ class NetworkServices:
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
         )
 
-    def _create_hidden_mode(self) -> None:
-        """Give the channel the filter that shuts out strangers while the setting `hidden` is on."""
-        self._hiding: HiddenModeFilter = HiddenModeFilter(
-            self._env, self._config, self._people, self.host, self.changes, self.reach.memory
+    def _create_gate(self) -> None:
+        """Give the channel the filter that shuts out strangers, and the user's passes as a guest."""
+        self._hiding: StrangerGate = StrangerGate(
+            self._env,
+            self._config,
+            self._people,
+            self.visibility,
+            self.host,
+            self.joining,
+            self.changes,
+            self.reach,
+            self._social.recovery,
         )
-        self._neighbours = self._people.view.neighbours
+        self.channel.make_passes = self.joining.make_passes
+        self._close_people = self._people.view.friends_and_colleagues
         self.channel.stranger_filter = self._hiding
 
     def _remember_initial_settings(self) -> None:
         """Keep the settings as they are at the start, so that the reactions can tell what has changed."""
         settings = self._config.config
-        self._was_hidden = settings.hidden
+        self._was_hidden = bool(settings.hidden)
         self._last_reach_setting = settings.reach
         self._uses_mdns = settings.mdns
 
@@ -350,6 +367,7 @@ class NetworkServices:
             self.changes,
             acceptances,
             self.directory,
+            self.discovery,
             self._discovery_timer,
         )
         self.seats = MembershipRequests(env, self.channel)
@@ -465,6 +483,7 @@ class NetworkServices:
 
     async def maintain(self) -> None:
         """Do the work that is due every few minutes."""
+        await self.visibility.refresh()
         await self.candidates.update_stored_authors()
         await self.choose_neighbours()
         await self._social.recovery.delete_secret_if_due()
@@ -476,12 +495,11 @@ class NetworkServices:
         await self.changes.update_disputes()
         uninformed = self.changes.uninformed_members | await self.seats.find_uninformed_admins()
         self.candidates.uninformed_people = uninformed
+        await self.candidates.add_unmet_devices(self._env.store)
         self.dialer.on_people_changed(self._people.view.neighbours | uninformed)
 
     def _call_scope(self, key: Key) -> CallScope:
         author = self.candidates.author_of(key)
-        if self._hiding.is_shut_out(author):
-            return CallScope.NOWHERE
         return call_scope(
             self._people.view,
             author,
@@ -489,6 +507,20 @@ class NetworkServices:
             uninformed=self.candidates.uninformed_people,
             introducers=self.reach.memory.introducers,
         )
+
+    def _may_call(self, key: Key, entry: AddressEntry) -> bool:
+        return self._hiding.is_known(self.candidates.author_of(key)) or self.visibility.may_call_stranger(
+            entry.address[0], is_typed=entry.origin == Found.MANUAL
+        )
+
+    async def _has_moved(self) -> bool:
+        # A network with the same addresses shows only by its router.
+        await self.visibility.refresh_if_stale()
+        return await self._network_watch.has_pending_change()
+
+    def _on_announcement(self, instance: FoundInstance) -> None:
+        self.dialer.on_announcement(instance)
+        self.joining.on_announcement()
 
     async def _exchange_circle_changes(self, circle: str) -> set[AuthorId]:
         """Exchange a circle's changes with peers and its mailbox.
@@ -530,6 +562,7 @@ class NetworkServices:
         log.event("network.changed", reason=reason)
         # Before anything waits, so that no stranger of the last network is called from this one.
         self.dialer.forget_network()
+        await self.visibility.on_network_changed()
         self.count_discarded_object()
         if self.clocks.has_jumped():
             # Both ends of a connection remember the old time, and vouches count by the clock.
@@ -575,17 +608,27 @@ class NetworkServices:
             else:
                 await self.discovery.read_interfaces(config.listen.host)
 
-    async def _disconnect_strangers(self, *, include_dialled: bool) -> None:
-        """Close the connections that a hidden machine refuses.
+    async def _on_visibility_changed(self) -> None:
+        await self._disconnect_strangers(include_dialled=True)
+        self.dialer.retry_all()
 
-        Such a machine dials strangers only at the user's wish.
+    async def _disconnect_strangers(self, *, include_dialled: bool) -> None:
+        """Close the connections to strangers where this machine is not visible.
+
+        It dials strangers there only at the user's wish.
         """
-        previous_neighbours = self._neighbours
-        self._neighbours = self._people.view.neighbours
+        earlier_close_people = self._close_people
+        self._close_people = self._people.view.friends_and_colleagues
         for connection in list(self.channel.connections.values()):
-            is_exempt = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
-            may_close = include_dialled or not is_exempt or connection.peer.author in previous_neighbours
-            if may_close and self._hiding.is_shut_out(connection.peer.author):
+            peer = connection.peer
+            is_exempt = peer.agent.startswith(GUEST_AGENT) or connection.outbound
+            was_close = peer.author in earlier_close_people
+            host = connection.address if connection.route.shows_address else ""
+            is_typed = connection.outbound and not was_close
+            may_stay = self._hiding.is_welcome(peer) or self.visibility.may_call_stranger(
+                host, is_typed=is_typed
+            )
+            if (include_dialled or not is_exempt or was_close) and not may_stay:
                 await connection.close(CloseCode.BLOCKED, HIDDEN_REASON)
 
     async def _on_records_received(self, result: IngestResult, connection: Connection | None) -> None:
@@ -593,11 +636,17 @@ class NetworkServices:
             self.background_writes.begin(
                 self.directory.note_signs_of_life(result.added, connection.peer.author)
             )
+        if any(isinstance(record.body, Device) for record in result.added):
+            self.background_writes.begin(self._recognise_new_devices())
         self.fetcher.on_records_received(result.added)
         self.lead_texts.on_records_received(result.added)
         has_recovered = await self._social.recovery.on_records_received(result.added)
         if has_recovered:
             await self._people.changed.notify()
+
+    async def _recognise_new_devices(self) -> None:
+        await self.candidates.add_unmet_devices(self._env.store)
+        self.dialer.wake()
 
     async def _on_people_changed(self) -> None:
         self.joining.retry_waiting()
@@ -623,11 +672,10 @@ class NetworkServices:
     async def _on_config_changed(self, config: Config) -> None:
         """Apply the settings for the proxy, hidden mode, reach, Tor and disk space."""
         await self.channel.apply_route_settings()
-        if config.hidden != self._was_hidden:
-            self._was_hidden = config.hidden
-            await self._disconnect_strangers(include_dialled=True)
+        await self.visibility.apply()
+        if bool(config.hidden) != self._was_hidden:
+            self._was_hidden = bool(config.hidden)
             await self._restart_discovery()
-            self.dialer.retry_all()
         if config.reach != self._last_reach_setting:
             self._last_reach_setting = config.reach
             await self.directory.load_saved_peers()

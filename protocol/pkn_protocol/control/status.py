@@ -266,6 +266,8 @@ class Status:
     """Whether the user could come back after a loss. None while the database is damaged."""
     diagnosis: Alert | None = None
     """As in `Peers`. If it needs the user's attention, it is among the `alerts` too."""
+    asks_network: bool = False
+    """Whether the user has yet to say if this network is hers. `/v1/visibility` takes the answer."""
 
 
 @dataclass(frozen=True, slots=True)

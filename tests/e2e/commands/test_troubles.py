@@ -148,18 +148,6 @@ async def test_an_own_computer_is_missed_after_a_month(tmp_path):
         assert (alert.code, alert.next) == ("device-unseen", "")
 
 
-@pytest.mark.slow
-def test_the_browser_tells_two_defaults_until_they_are_chosen_or_dismissed(anna):
-    assert anna.pkn("status")["defaults"] == []
-    # It would count from the next start on.
-    anna.pkn("config", "set", "listen", "192.0.2.1:7867")
-    assert "Strangers may see" in view(anna, "/")
-    assert "Hide from strangers" in view(anna, "/notices") and "asks your router" in view(anna, "/notices")
-    view(anna, "/machine", open_port="false")
-    assert [default["setting"] for default in anna.pkn("status")["defaults"]] == ["hidden"]
-    assert "Strangers may see" not in view(anna, "/machine/defaults", done="")
-
-
 def test_a_deleted_socket_file_comes_back(anna):
     for _ in range(2):
         anna.inside.daemon.storage.home.socket.unlink()

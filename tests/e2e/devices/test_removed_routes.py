@@ -32,7 +32,8 @@ API_EXCEPTIONS = {
     "it runs or configures this computer; the store refuses a new name": """
         deliveries.DELIVER feeds.SERVE_FEED invitations.OPEN_INVITATION meaning.OFFER_MODEL people.CONNECT
         phones.PAIR_PHONE phones.UNPAIR_PHONE review.RESUME status.CLOSE_BROWSER status.OPEN_BROWSER
-        status.RECOVERY_WORDS backups.CHECK_WORDS status.SET_SETTING status.SHUT_DOWN status.UNSET_SETTING""",
+        status.RECOVERY_WORDS backups.CHECK_WORDS status.SET_SETTING status.SHUT_DOWN status.UNSET_SETTING
+        visibility.SET_VISIBILITY""",
     "it changes a list or a mark that no other person sees": """
         circles.SET_FRIENDS
         circles.SET_SEARCHES drafts.DISCARD_DRAFT feeds.MARK_ENTRIES looking.KEEP_LOOKING looking.OPEN_SEARCH
@@ -53,7 +54,7 @@ FORM_EXCEPTIONS = {
         /machine /machine/defaults /machine/leads /machine/login /machine/nightly /machine/skip-release
         /machine/words /meaning /meaning/offer /notifications /phones /phones/address /phones/{number}/remove
         /recognition /restore/cancel /restore/file /restore/state /restore/{way} /review /tor
-        /backup/copied /backup/later /backup/words /machine/parcels""",
+        /backup/copied /backup/later /backup/words /machine/parcels /visibility""",
     "it changes a list, a mark or a draft that no other person sees": """
         /circles/friends
         /circles/searches /drafts/discard /drafts/save /entries /items/{item}/favourite /items/{item}/unsent

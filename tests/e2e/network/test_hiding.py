@@ -20,7 +20,7 @@ def test_a_stranger_learns_nothing_until_he_shows_an_invitation(tmp_path: Path) 
 
         invitation, removed = (anna.pkn("invite")["invitation"] for _ in range(2))
         anna.pkn("invite", "remove", "2")
-        assert "removed" in sam.run("join", removed).stderr
+        assert "it was removed" in sam.run("join", removed).stdout
         settle(25)
         assert sam.files_with(b"Annabelle") == sam.files_with(b"Swifts") == anna.pkn("peers")["peers"] == []
         assert not sam.online()
@@ -46,8 +46,10 @@ def test_the_setting_holds_at_once_and_a_waiting_stranger_does_not_delay_the_end
             anna.pkn("config", "set", "hidden", value)
             settle()
             assert anna.online() == sam.online() == online
-        anna.pkn("invite")
-        sam.connect(anna)
+        used = anna.pkn("invite")["invitation"]
+        with running(bea := InsideNode("Bea", tmp_path)):
+            bea.pkn("join", used)
+        assert "somebody else has used" in sam.run("join", used).stderr
 
 
 @pytest.mark.slow
@@ -59,9 +61,17 @@ def test_links_and_pairing_work_and_peers_are_found_by_name(tmp_path: Path) -> N
             node.pkn("config", "set", "hidden", "true")
         anna.pkn("team", "new", "aero")
         anna.publish("# Rota", "--to", "aero")
-        link = anna.pkn("invite", "--team", "aero", "--uses", "2")["invitation"]
-        for guest in (bruno, old):
-            assert guest.pkn("join", link)["state"] == "joined"
+        link = anna.pkn("invite", "--team", "aero")["invitation"]
+        assert bruno.pkn("join", link)["state"] == "joined"
+        link = anna.pkn("invite", "--team", "aero")["invitation"]
+        assert "to use an invitation there, upgrade pkn" in old.run("join", link).stdout
+        assert anna.id not in old.run("peers", "--json").stdout
+        anna.pkn("config", "set", "hidden", "automatic")
+        assert old.pkn("join", link)["state"] == "joined"
+        anna.pkn("config", "set", "hidden", "true")
+        old.stop()
+        old.start()
+        old.connect(anna)
         try:
             pairing = anna.pkn("device", "invite")["invitation"]
             laptop.pkn("up", "--join", pairing, "--listen", "127.0.0.1:0", "--no-mdns")
@@ -72,3 +82,20 @@ def test_links_and_pairing_work_and_peers_are_found_by_name(tmp_path: Path) -> N
             assert "no peer is called 'Zoe'" in anna.run("peers", "Zoe").stderr
         finally:
             laptop.run("down")
+
+
+@pytest.mark.slow
+def test_a_further_guest_waits_without_her_name_until_she_admits_him(tmp_path: Path) -> None:
+    anna, bea, sam = (InsideNode(name, tmp_path) for name in ("Annabelle", "Bea", "Sam"))
+    with running(anna, bea, sam):
+        anna.pkn("config", "set", "hidden", "true")
+        anna.pkn("team", "new", "aero")
+        anna.publish("# Rota", "--to", "aero")
+        link = anna.pkn("invite", "--team", "aero")["invitation"]
+        bea.pkn("join", link)
+        sam.run("join", link)
+        settle(90)
+        assert not sam.files_with(b"Annabelle")
+        anna.pkn("team", "admit", "aero", "--all")
+        settle(90)
+        assert sam.titles("rota", "--local") == ["Rota"]

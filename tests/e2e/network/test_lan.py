@@ -161,6 +161,7 @@ def test_a_hidden_host_finds_a_friend_and_no_stranger_finds_it(tmp_path: Path) -
                 node.host.give_address(f"10.73.7.{number}")
             anna.publish("# Swifts")
             wait_for("her note", lambda: bruno.titles("swifts", "--local") == ["Swifts"])
+            bruno.pkn("visible", "on")
             wait_for("Sam to find Bruno", lambda: bool(sam.events("peer.found") and sam.online()))
             # Bruno takes a new name at each change of his addresses.
             assert instances(sam, "peer.found") <= instances(bruno, "mdns.starting")

@@ -75,6 +75,7 @@ def test_a_daemon_waits_for_the_address_of_its_setting_and_names_each_failure(tm
             anna.namespace.ip("route add prohibit 198.51.100.1")
             assert "denies" in anna.run("connect", "198.51.100.1").stderr
             wait_for("the listener", lambda: not faults(server))
+            server.trust(anna)
             anna.dial(server)
 
 
@@ -153,6 +154,9 @@ def test_a_returning_cable_is_noticed_although_the_address_stayed(tmp_path: Path
         with running(anna, bruno):
             wait_for("the lost link", lambda: diagnosis(anna) == "no-network")
             home.namespace.ip(f"link set {port} up")
+            # Her first start was in no network, so she has chosen none.
+            wait_for("the count", lambda: anna.get("peers")["unknown_nearby"] == 1, seconds=30)
+            anna.pkn("visible", "on")
             wait_for("the meeting", lambda: anna.online() == 1, seconds=30)
 
 

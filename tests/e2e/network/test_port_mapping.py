@@ -90,8 +90,9 @@ def test_the_port_is_open_while_the_daemon_runs(method: str, tmp_path: Path) -> 
             assert forwarded(router) == 0
             first = ann.pkn("invite")
             assert f"{OUTER}:7867" in first["addresses"] and "port 7867" in first["open_port"]
-            assert [one["code"] for one in ann.pkn("status")["alerts"]] == ["port-open"]
             wait_for_log(ann, f"address={OUTER}:7867 method={method}")
+            assert "answers only people whom it knows" in ben.run("connect", OUTER).stderr
+            ann.pkn("config", "set", "hidden", "false")
             assert ben.pkn("connect", OUTER)["author"] == ann.id
             assert ann.pkn("status")["reach"]["summary"] == f"reachable at {OUTER}:7867 (opened by {method})"
             setting, value = ("reach", "relayed") if method == "PCP" else ("open_port", "false")

@@ -97,8 +97,8 @@ def test_a_guest_joins_a_circle_through_a_member_whom_nobody_trusts(tmp_path: Pa
         with faultless(hugo, anna, bruno):
             anna.pkn("circle", "new", "aero")
             anna.publish("# Handbook", "--to", "aero")
+            hugo.run("join", anna.pkn("invite", "--circle", "aero")["invitation"])
             anna.dial(hugo)
-            assert hugo.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])["state"] == "joined"
             wait_for("Hugo's consent", lambda: bool(anna.pkn("invite", "--circle", "aero")["introducers"]))
             assert not anna.pkn("invite")["introducers"]
             assert (
@@ -216,6 +216,7 @@ def test_a_friend_behind_a_router_introduces_and_relays_when_the_server_is_gone(
         hugo = net.server("Hugo")
         anna, bruno, chiara = (net.laptop(name, net.home()) for name in ("Anna", "Bruno", "Chiara"))
         with faultless(hugo, anna, bruno, chiara):
+            hugo.trust(chiara)
             chiara.dial(hugo)
             for one in (anna, bruno):
                 trust_each_other(hugo, chiara, one)

@@ -74,8 +74,8 @@ EXEMPT_FIELDS = {
     "They name an item, a passage, a person, a place or a choice.": """
         after again also audience author base before choice circle conditions copied_from dated_from
         dated_until digest due entries feed feeds file files files_in folder former former_addresses
-        from guest id into item items lang mark name others paths people person petname place quote
-        remove replaces reply_to request role section sections shown since team to unshown until user
+        from guest id into item items lang mark name networks others paths people person petname place
+        quote remove replaces reply_to request role section sections shown since team to unshown until user
         warning_id wrong""",
     "They give peers no content.": """
         address addresses backup_folder hint invitation max_disk q query question secret server value

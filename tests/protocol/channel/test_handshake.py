@@ -68,6 +68,41 @@ def test_both_know_who_the_other_is_and_share_a_transcript() -> None:
     assert (at_client.certificate, at_server.certificate) == (BEN.certificate, ANN.certificate)
 
 
+def anonymous(local: Local = BEN) -> ServerHandshake:
+    return ServerHandshake(local, nonce=b"s" * 32, token=b"S" * 32, is_anonymous=True)
+
+
+def test_an_anonymous_server_is_named_only_by_its_welcome() -> None:
+    hello, _ = anonymous().receive(client().start())
+    assert isinstance(hello, m.Hello) and hello.author == bytes(32)
+    at_client, at_server = meet(client(known=BEN.device_record), anonymous())
+    assert (at_client.author, at_server.author) == (BEN.author, ANN.author)
+    assert at_client.transcript == at_server.transcript
+
+
+def test_an_anonymous_server_cannot_pass_for_another_person() -> None:
+    with pytest.raises(ChannelError) as error:
+        meet(client(), anonymous(replace(BEN, device_record=EVE.device_record)))
+    assert error.value.code is CloseCode.BAD_PROOF
+    seeking_eve = ClientHandshake(
+        ANN,
+        nonce=b"c" * 32,
+        token=b"C" * 32,
+        certificate=BEN.certificate,
+        certificate_key=BEN.device_key.public,
+        person=EVE.author,
+    )
+    with pytest.raises(ChannelError) as error:
+        meet(seeking_eve, anonymous())
+    assert error.value.code is CloseCode.WRONG_DEVICE
+
+
+def test_a_client_cannot_be_anonymous() -> None:
+    with pytest.raises(ChannelError) as error:
+        anonymous().receive(client(replace(ANN, author=AuthorId(bytes(32)))).start())
+    assert error.value.code is CloseCode.BAD_PROOF
+
+
 def test_the_transcript_is_another_on_another_connection() -> None:
     first, _ = meet(client(), server())
     second, _ = meet(client(), ServerHandshake(BEN, nonce=b"z" * 32, token=b"S" * 32))
@@ -101,12 +136,12 @@ def test_the_greatest_common_version_is_spoken(
 
 
 def test_without_a_common_version_the_reason_names_both_ranges() -> None:
-    later = replace(ANN, least_version=3, greatest_version=4)
+    later = replace(ANN, least_version=4, greatest_version=5)
     with pytest.raises(ChannelError) as error:
         server().receive(client(later).start())
     assert error.value.code is CloseCode.NO_COMMON_VERSION
-    assert "2 to 2" in error.value.reason
-    assert "3 to 4" in error.value.reason
+    assert "2 to 3" in error.value.reason
+    assert "4 to 5" in error.value.reason
 
 
 def test_one_cannot_connect_to_oneself() -> None:

@@ -62,7 +62,7 @@ def code_of(machine: ClientHandshake | ServerHandshake, message: m.Message) -> C
         ({"device": DeviceId(NO_KEY)}, CloseCode.BAD_PROOF),
         ({"author": AuthorId(NO_KEY)}, CloseCode.BAD_PROOF),
         ({"device": DeviceId(BEN.device_key.public)}, CloseCode.SELF),
-        ({"least_version": 3, "greatest_version": 3}, CloseCode.NO_COMMON_VERSION),
+        ({"least_version": 4, "greatest_version": 4}, CloseCode.NO_COMMON_VERSION),
         ({"least_version": 0, "greatest_version": 0}, CloseCode.NO_COMMON_VERSION),
     ],
 )

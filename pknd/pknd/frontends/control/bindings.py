@@ -49,6 +49,7 @@ from pkn_protocol.control import (
     status,
     summaries,
     titles,
+    visibility,
     work,
 )
 from pkn_protocol.control.items import EditRequest, ItemDetail
@@ -491,6 +492,8 @@ def _bind_network_routes(router: Router, services: Services) -> None:
     bind = router.bind
     bind(people.PEERS, services.network.peer_list.list_peers)
     bind(people.NETWORK, services.network.peer_list.network_status)
+    bind(visibility.VISIBILITY, services.network.visibility.describe)
+    bind(visibility.SET_VISIBILITY, services.network.visibility.choose)
     bind(people.PEER, services.network.peer_list.find_peer)
     # A user who interrupts `pkn connect` wants the dialling to end.
     router.bind_untyped(people.CONNECT, services.network.peer_list.connect, shielded=False)

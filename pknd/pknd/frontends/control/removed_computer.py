@@ -32,6 +32,7 @@ from pkn_protocol.control import (
     shelf,
     sign_offs,
     status,
+    visibility,
     work,
 )
 from pkn_protocol.control.routes import Route
@@ -65,6 +66,7 @@ _RUNNING_THIS_COMPUTER = (
     status.SET_SETTING,
     status.SHUT_DOWN,
     status.UNSET_SETTING,
+    visibility.SET_VISIBILITY,
 )
 _PERSONAL_LISTS = (
     circles.SET_FRIENDS,

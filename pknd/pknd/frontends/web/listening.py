@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from ssl import SSLContext
+from typing import Any
 
 from aiohttp import web
 
@@ -21,8 +22,31 @@ The limit fits the longest allowed search query in any alphabet. The search itse
 """
 
 
+CallerCheck = Callable[[str, str], bool]
+"""Function that tells whether to answer a caller, given its address and the own address that it dialled."""
+
+
+class _GuardedSocket(ListeningSocket):
+    """A listening socket that drops unwanted callers before they get anything, even a certificate."""
+
+    def __init__(self, bound: socket.socket, answers: CallerCheck) -> None:
+        super().__init__(bound)
+        self._answers = answers
+
+    def accept(self) -> tuple[socket.socket, Any]:
+        connection, address = super().accept()
+        if not self._answers(address[0], connection.getsockname()[0]):
+            connection.close()
+            raise ConnectionAbortedError
+        return connection, address
+
+
 async def listen(
-    app: web.Application, host: str, ports: Sequence[int], tls: SSLContext | None = None
+    app: web.Application,
+    host: str,
+    ports: Sequence[int],
+    tls: SSLContext | None = None,
+    answers: CallerCheck = lambda caller, dialled: True,
 ) -> tuple[web.AppRunner, int]:
     """Serve an application on the first free port, and return its runner and that port.
 
@@ -42,7 +66,7 @@ async def listen(
     await runner.setup()
     try:
         for port in ports:
-            if listener := _try_to_bind(host, port):
+            if listener := _try_to_bind(host, port, answers):
                 await web.SockSite(runner, listener, ssl_context=tls).start()
                 return runner, int(runner.addresses[0][1])
         raise DomainError(ErrorCode.CONFLICT, f"another program uses port {ports[0]}")
@@ -51,10 +75,10 @@ async def listen(
         raise
 
 
-def _try_to_bind(host: str, port: int) -> ListeningSocket | None:
+def _try_to_bind(host: str, port: int, answers: CallerCheck) -> ListeningSocket | None:
     """Listen on an IPv4 address. Return None if the port is taken."""
     try:
-        return ListeningSocket(socket.create_server((host, port)))
+        return _GuardedSocket(socket.create_server((host, port)), answers)
     except OSError as error:
         if error.errno not in PORT_TAKEN_ERRNOS:
             raise DomainError(ErrorCode.CONFLICT, f"the page cannot be served: {error.strerror}") from error

@@ -9,7 +9,7 @@ import itertools
 import os
 import socket
 import ssl
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from email.utils import parsedate_to_datetime
 from hashlib import sha256
 from typing import Any
@@ -166,6 +166,7 @@ class DialClient:
         expected_device: DeviceId | None,
         find_device_record: Callable[[DeviceId], Awaitable[bytes | None]],
         check_peer: Callable[[PeerAuthenticated], None],
+        passes: Callable[[bytes], Sequence[bytes]],
         connected_socket: socket.socket | None = None,
         person: AuthorId | None = None,
         await_turn: AwaitTurn | None = None,
@@ -208,6 +209,7 @@ class DialClient:
                     expected=expected_device,
                     person=person,
                     known=known_record,
+                    passes=passes,
                 )
                 peer = await run_client_handshake(frames, handshake)
                 check_peer(peer)

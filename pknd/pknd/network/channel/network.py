@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import replace
 from functools import partial
@@ -15,6 +15,7 @@ from aiohttp import web
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode, RefusedByListener
 from pkn_protocol.channel.handshake import (
+    ANONYMOUS_VERSION,
     GREATEST_VERSION,
     MIN_VERSION,
     Local,
@@ -53,7 +54,7 @@ from pknd.storage.config.settings import ListenAddress
 _Result = TypeVar("_Result")
 _TOKEN_BYTES = 32
 _ADMISSION_TIMEOUT_SECONDS = 20.0
-"""Time that a stranger has to present an invitation, while the setting `hidden` is on."""
+"""Time that a guest has to ask for admission, where this machine is not visible."""
 HIDDEN_REASON = "pkn there answers only people whom it knows or has invited"
 TOR_IS_OFF = "this way needs Tor, which is off here"
 
@@ -61,9 +62,17 @@ TOR_IS_OFF = "this way needs Tor, which is off here"
 class StrangerFilter(Protocol):
     """Admission policy of a machine that may hide from strangers."""
 
-    def is_shut_out(self, author: AuthorId) -> bool: ...
+    async def is_visible_to(self, host: str) -> bool:
+        """Tell whether any stranger at an address is answered. The address is "" if it is unknown."""
 
-    async def expects_guests(self) -> bool: ...
+    async def believes(self, claim: m.Hello) -> bool:
+        """Tell whether a caller that is too old to prove itself first may learn who answers."""
+
+    async def expects(self, peer: PeerAuthenticated, passes: Sequence[bytes]) -> bool:
+        """Tell whether an authenticated caller may learn who answers."""
+
+    def is_welcome(self, peer: PeerAuthenticated) -> bool:
+        """Tell whether an expected caller is served at once. Any other has to be admitted first."""
 
     async def admit(self, peer: PeerAuthenticated, request: m.Join) -> m.Joined: ...
 
@@ -170,6 +179,8 @@ class Network:
         None once the daemon is listening.
         """
         self.stranger_filter: StrangerFilter | None = None
+        self.make_passes: Callable[[bytes], Sequence[bytes]] = lambda transcript: ()
+        """Callback that proves the user's accepted invitations, for a handshake with this transcript."""
         self._keeps_port = False
         self._waiting_stranger_count = 0
         self._listener = Listener(
@@ -259,8 +270,9 @@ class Network:
         expected: DeviceId | None = None,
         person: AuthorId | None = None,
         await_turn: AwaitTurn | None = None,
+        check: Callable[[PeerAuthenticated], None] | None = None,
     ) -> Connection:
-        """Connect to a device and authenticate it.
+        """Connect to a device and authenticate it. `check` may refuse it before anything else is sent.
 
         If the device is already connected, the existing connection may be returned instead of the new one.
 
@@ -270,7 +282,7 @@ class Network:
             TimeoutError: the device did not answer in time.
         """
         try:
-            return await self._dial(host, port, expected, DIALLED_ROUTE, None, person, await_turn)
+            return await self._dial(host, port, expected, DIALLED_ROUTE, None, person, await_turn, check)
         except ConnectionError as error:
             # macOS reports its denial as a missing route.
             if NoticeCode.NO_ROUTE.matches(*error.args) and not is_public(host) and self.is_lan_denied():
@@ -317,7 +329,13 @@ class Network:
         connected_socket: socket.socket | None,
         person: AuthorId | None = None,
         await_turn: AwaitTurn | None = None,
+        check: Callable[[PeerAuthenticated], None] | None = None,
     ) -> Connection:
+        def check_peer(peer: PeerAuthenticated) -> None:
+            self._check_peer(route, peer)
+            if check is not None:
+                check(peer)
+
         if self._clients is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
         route_settings = self.routes.settings()
@@ -333,7 +351,8 @@ class Network:
                 person=person,
                 await_turn=await_turn,
                 find_device_record=self._handlers.read_device_record,
-                check_peer=partial(self._check_peer, route),
+                check_peer=check_peer,
+                passes=self.make_passes,
                 connected_socket=None if connected_socket is None else connected_socket.dup(),
             )
         except RefusedByListener as refusal:
@@ -406,14 +425,16 @@ class Network:
         await websocket.prepare(request)
         frames = FrameSocket(websocket, incoming.abort, close_seconds=self._limits.close_seconds)
         token = self._random_bytes(_TOKEN_BYTES)
-        handshake = ServerHandshake(self._local, nonce=self._random_bytes(NONCE_BYTES), token=token)
+        gate = await self._find_gate(incoming)
+        nonce = self._random_bytes(NONCE_BYTES)
+        handshake = ServerHandshake(self._local, nonce=nonce, token=token, is_anonymous=gate is not None)
         try:
             async with asyncio.timeout_at(incoming.deadline):
                 peer = await run_server_handshake(
                     frames,
                     handshake,
-                    partial(self._check_incoming_peer, incoming.route),
-                    self._check_claimed_author,
+                    partial(self._check_incoming_peer, incoming.route, gate),
+                    partial(_check_claim, gate),
                 )
         except (ChannelError, SocketEnded, TimeoutError) as error:
             incoming.log_refusal(await close_failed_handshake(frames, error))
@@ -423,11 +444,7 @@ class Network:
         connection = self._create_connection(
             frames, peer, incoming.address, incoming.route, outbound=False, remote=remote, token=token
         )
-        if (
-            self.stranger_filter
-            and self.stranger_filter.is_shut_out(peer.author)
-            and not await self._await_admission(connection, self.stranger_filter)
-        ):
+        if gate and not gate.is_welcome(peer) and not await self._await_admission(connection, gate):
             await connection.refuse(ConnectionEnd(CloseCode.BLOCKED, HIDDEN_REASON))
             return websocket
         # Use a separate task, so that the end of the HTTP request does not cut off the closing messages.
@@ -435,13 +452,11 @@ class Network:
         await asyncio.wait((task,))
         return websocket
 
-    async def _check_claimed_author(self, author: AuthorId) -> None:
-        if (
-            self.stranger_filter
-            and self.stranger_filter.is_shut_out(author)
-            and not await self.stranger_filter.expects_guests()
-        ):
-            raise ChannelError(CloseCode.BLOCKED, HIDDEN_REASON)
+    async def _find_gate(self, incoming: IncomingConnection) -> StrangerFilter | None:
+        """Return the filter that a caller has to pass, or None if this machine is visible to it."""
+        gate = self.stranger_filter
+        host = incoming.address if incoming.route.shows_address else ""
+        return None if gate is None or await gate.is_visible_to(host) else gate
 
     async def _await_admission(self, connection: Connection, stranger_filter: StrangerFilter) -> bool:
         """Wait for a stranger to present an invitation, and tell whether the stranger was admitted.
@@ -508,7 +523,11 @@ class Network:
             handlers.on_removal_claimed(end.removal)
         handlers.on_disconnected(connection)
 
-    def _check_incoming_peer(self, route: Route, peer: PeerAuthenticated) -> None:
+    async def _check_incoming_peer(
+        self, route: Route, gate: StrangerFilter | None, peer: PeerAuthenticated, passes: Sequence[bytes]
+    ) -> None:
+        if gate and not await gate.expects(peer, passes):
+            raise ChannelError(CloseCode.BLOCKED, HIDDEN_REASON)
         self._check_peer(route, peer)
         if self._handlers.is_near(peer.author) or peer.device in self.connections:
             return
@@ -620,6 +639,12 @@ class _Clients:
     dial_client: DialClient
     tor_client: DialClient
     bulk_client: BulkClient
+
+
+async def _check_claim(gate: StrangerFilter | None, hello: m.Hello) -> None:
+    if gate and hello.greatest_version < ANONYMOUS_VERSION and not await gate.believes(hello):
+        # That program shows the reason, and has no advice of its own.
+        raise ChannelError(CloseCode.BLOCKED, f"{HIDDEN_REASON}; to use an invitation there, upgrade pkn")
 
 
 async def _refuse_onion(onion: bytes) -> socket.socket:

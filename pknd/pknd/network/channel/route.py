@@ -33,6 +33,11 @@ class Route:
     """The proxy tunnel, if this side dialled through one. Further connections use it too."""
     is_tor: bool = False
 
+    @property
+    def shows_address(self) -> bool:
+        """Whether the connection's address is the peer's own, and so tells which network the peer is in."""
+        return self.kind is RouteKind.DIALLED and self.tunnel is None
+
     def check_peer(self, peer: PeerAuthenticated) -> None:
         """Raise ChannelError if the route expects a certain device (`contact`), and `peer` is another one."""
         if self.contact not in (None, contact_of(peer)):

@@ -32,7 +32,7 @@ from pknd.network.channel.network import Network
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.invitations.introducers import dial_through
 from pknd.network.invitations.joining import ANSWER_TIMEOUT_SECONDS, CLOCK_TOLERANCE_MS, EXPIRED_MESSAGE
-from pknd.network.invitations.reaching import InviterNotReached, dial_inviter
+from pknd.network.invitations.reaching import InviterNotReached, dial_inviter, passes_of
 from pknd.network.peers.address_book import INVITATION
 from pknd.network.peers.service import join_address
 from pknd.network.reach.memory import save_introducer
@@ -187,6 +187,7 @@ class DeviceJoin:
 
     async def _request_admission(self, config: Config, seed: bytes) -> tuple[Connection, list[Record]]:
         network = self._create_guest_network(config, seed)
+        network.make_passes = partial(passes_of, self.invitation)
         handlers = _GuestHandlers(self.invitation)
         is_for_server = self.invitation.is_for_server
         listen = config.listen if is_for_server else ListenAddress("127.0.0.1", 0)

@@ -83,6 +83,15 @@ class InvitationHost:
         """
         return await asyncio.shield(self._tasks.begin(self._handle_request(peer, message)))
 
+    async def recognises(self, peer: PeerAuthenticated, request: m.Join) -> bool:
+        """Tell whether a request proves the secret of an invitation, even of one that admits nobody more."""
+
+        def is_proved(db: sqlite3.Connection) -> bool:
+            circle = find_proved_circle(db, self._env.keys.author, peer.transcript, request)
+            return bool(circle or _find_proved_invitation(db, peer.transcript, request))
+
+        return await self._env.store.read(is_proved)
+
     async def _handle_request(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         try:
             self._people.check_not_removed()

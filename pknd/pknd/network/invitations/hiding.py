@@ -1,47 +1,108 @@
-"""The setting `hidden`: strangers get nothing unless they have an invitation (SPEC, Discovery)."""
+"""Whom this machine answers and calls where it is not visible (SPEC, Discovery, Where it is not visible)."""
 
 from __future__ import annotations
 
+import asyncio
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import field
+from hmac import compare_digest
+
+from cachetools import LRUCache
+
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
+from pkn_protocol.invitations.proof import PROOF_BYTES
+from pkn_protocol.reach.hashes import lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
+from pknd.base.version import can_prove_first
 from pknd.network.invitations.admission import InvitationHost
-from pknd.network.reach.memory import ReachMemory
+from pknd.network.invitations.joining import Joiner
+from pknd.network.peers.visibility import Visibility
+from pknd.network.reach.service import Reach
 from pknd.network.sync.changes import ChangeExchange
+from pknd.social.people.recovery import Recovery
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.social.invitations import saved_invitations
+from pknd.storage.store.social.peers import get_peer
+from pknd.storage.store.social.people import author_of
 
 _REPEAT_JOIN_WINDOW_MS = 10 * 60_000
 """How long after an admission a guest who missed the answer can ask again."""
+_MAX_VISITORS = 256
 
 
 @value_class
-class HiddenModeFilter:
-    """The `StrangerFilter` that shuts out uninvited strangers while the setting `hidden` is on."""
+class StrangerGate:
+    """The `StrangerFilter` that admits only known people and guests where this machine is not visible."""
 
     env: Environment
     config: ConfigFile
     people: CurrentView
+    visibility: Visibility
     host: InvitationHost
+    joiner: Joiner
     changes: ChangeExchange
-    reach_memory: ReachMemory
+    reach: Reach
+    recovery: Recovery
+    _visitors: LRUCache[bytes, None] = field(default_factory=lambda: LRUCache(_MAX_VISITORS))
+    """The transcripts of the connections of strangers who were let in without an invitation of the user."""
 
-    def is_shut_out(self, author: AuthorId | None) -> bool:
-        if not self.config.config.hidden:
-            return False
+    async def is_visible_to(self, host: str) -> bool:
+        return await self.visibility.confirm_visible_to(host)
+
+    def is_known(self, author: AuthorId | None) -> bool:
         view = self.people.view
         # Former members must hear of removals, and an inviter's friend may be the only way to the inviter.
         known_people_sets = (
-            view.neighbours,
+            view.friends_and_colleagues,
             view.all_time_colleagues,
             view.past_shared_circles,
             self.changes.uninformed_members,
-            self.reach_memory.introducers,
+            self.reach.memory.introducers,
         )
-        return not any(author in people for people in known_people_sets)
+        return any(author in people for people in known_people_sets)
+
+    def is_welcome(self, peer: PeerAuthenticated) -> bool:
+        """Tell whether a peer may stay connected without an invitation of the user."""
+        is_inviter = any(attempt.content.is_by(peer.author) for attempt in self.joiner.open_attempts())
+        is_visitor = peer.transcript in self._visitors and not self.config.config.hidden
+        return self.is_known(peer.author) or is_inviter or is_visitor
+
+    async def believes(self, claim: m.Hello) -> bool:
+        """Tell whether a caller who cannot prove itself first names a known person's device that cannot."""
+
+        def is_such_a_device(db: sqlite3.Connection) -> bool:
+            row = get_peer(db, claim.device)
+            owner = author_of(db, claim.device) or (row and row.author)
+            return owner == claim.author and not (row and can_prove_first(row.version))
+
+        return self.is_known(claim.author) and await self.env.store.read(is_such_a_device)
+
+    async def expects(self, peer: PeerAuthenticated, passes: Sequence[bytes]) -> bool:
+        """Tell whether a caller may learn who answers: it is welcome, or has proved an invitation."""
+        if self.is_welcome(peer):
+            return True
+        for guest_pass in passes:
+            request = m.Join(guest_pass[:PROOF_BYTES], data=guest_pass[PROOF_BYTES:])
+            if await self.host.recognises(peer, request):
+                return True
+        if self.reach.introducer.expects_guest(peer, passes) or await self._helps_recovery(peer, passes):
+            self._visitors[peer.transcript] = None
+        return self.is_welcome(peer)
+
+    async def _helps_recovery(self, peer: PeerAuthenticated, passes: Sequence[bytes]) -> bool:
+        """Tell whether a caller seeks the user, who was recovered by her words and so knows nobody yet."""
+        own_hash = lookup_hash(self.env.keys.author, peer.transcript)
+        return (
+            any(compare_digest(own_hash, guest_pass) for guest_pass in passes)
+            and await self.recovery.recent_recovery() is not None
+            and await asyncio.to_thread(is_recovering, self.env.home / "keys")
+        )
 
     async def expects_guests(self) -> bool:
         """Tell whether an invitation is open, or was used so lately that its guest may ask again."""

@@ -50,9 +50,11 @@ from pknd.network.invitations.reaching import (
     connected_inviters,
     dial_inviter,
     is_at_invitation_address,
+    passes_of,
 )
 from pknd.network.peers.dial_outcome import DIAL_ADVICE
 from pknd.network.peers.discovery_timer import DiscoveryTimer
+from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.service import PeerDirectory, join_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.service import People
@@ -158,6 +160,8 @@ class JoinAttempt:
     """
     admin_addresses: tuple[Address, ...] = ()
     """Addresses of admins that members have named for this invitation."""
+    announced_addresses: tuple[Address, ...] = ()
+    """Addresses at which the inviter was announced in the local network, at the last try."""
     try_finished: asyncio.Event = field(default_factory=asyncio.Event)
     """Event that is set after each try."""
     asked_hosts: WeakSet[Connection] = field(default_factory=WeakSet)
@@ -218,6 +222,7 @@ class Joiner:
         changes: ChangeExchange,
         acceptances: Mapping[Kind, Acceptance],
         directory: PeerDirectory,
+        discovery: LocalDiscovery,
         discovery_timer: DiscoveryTimer,
     ) -> None:
         self._env = env
@@ -227,6 +232,7 @@ class Joiner:
         self._changes = changes
         self._acceptance_handlers_by_kind = acceptances
         self._peer_directory = directory
+        self._discovery = discovery
         self._discovery_timer = discovery_timer
         self.attempts: dict[int, JoinAttempt] = {}
         self._wakeup = Wakeup()
@@ -244,6 +250,22 @@ class Joiner:
         attempt.try_finished.clear()
         self._wakeup.set()
         return attempt
+
+    def make_passes(self, transcript: bytes) -> list[bytes]:
+        """Prove the invitations that are being tried, the latest first."""
+        attempts = (attempt for attempt in reversed(self.attempts.values()) if not attempt.is_over)
+        return [proof for attempt in attempts for proof in passes_of(attempt.content, transcript)]
+
+    def on_announcement(self) -> None:
+        """Retry each invitation whose inviter is announced at an address that the last try did not have."""
+        for attempt in self.open_attempts():
+            if not set(self._announced_addresses(attempt)) <= set(attempt.announced_addresses):
+                attempt.retry_now(self._env.monotonic())
+                self._wakeup.set()
+
+    def _announced_addresses(self, attempt: JoinAttempt) -> list[Address]:
+        instances = self._discovery.instances_of(attempt.content.key_hash)
+        return [Address(instance.addresses[0], instance.port) for instance in instances][:MAX_ADDRESSES]
 
     def goes_through_tor(self, invitation: Invitation) -> bool:
         """Tell whether the tries of an invitation dial an onion."""
@@ -404,6 +426,7 @@ class Joiner:
     async def _try_to_join(self, attempt: JoinAttempt) -> None:
         saved = attempt.saved
         content = attempt.content
+        attempt.announced_addresses = tuple(self._announced_addresses(attempt))
         now = self._env.now()
         if now > content.expires + (REMEMBERED_MS if saved.is_secret_sent else CLOCK_TOLERANCE_MS):
             await self._end_attempt(attempt, EXPIRED_MESSAGE)
@@ -524,7 +547,9 @@ class Joiner:
                 return connection, reply
         dial_introducer = self._introducers.dial_through
         fallback_dialers = self._introducers.dialers_via_friends(attempt.content)
-        connection = await dial_inviter(self._network, dial_introducer, attempt.content, fallback_dialers)
+        addresses = tuple(dict.fromkeys((*attempt.content.addresses, *attempt.announced_addresses)))
+        invitation = replace(attempt.content, addresses=addresses)
+        connection = await dial_inviter(self._network, dial_introducer, invitation, fallback_dialers)
         await self._peer_directory.remember_inviter(connection, attempt.content.addresses)
         return connection, await self._send_join_request(attempt, connection)
 

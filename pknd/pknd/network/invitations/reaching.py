@@ -7,9 +7,13 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.control.steps import Notice, NoticeCode
-from pkn_protocol.invitations.invitation import Address, Invitation
+from pkn_protocol.invitations.invitation import Address, Invitation, Kind
+from pkn_protocol.invitations.links import link_proof
+from pkn_protocol.invitations.proof import proof_of
+from pkn_protocol.reach.hashes import handle_proof, invitation_handle
 from pkn_protocol.reach.onions import onion_key
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.dial import AwaitTurn
@@ -34,6 +38,10 @@ _OTHER_NETWORK_TEXT = "answers: you may be on another network"
 _PRIVATE_ADDRESS_ADVICE = (
     "this address is in a private network; if you are in it too, check that computer and its firewall"
 )
+_UNKNOWN_INVITATION_NOTICE = Notice(
+    "pkn there does not know this invitation: it was removed, or the computer is somebody else's",
+    code=NoticeCode.NOT_VISIBLE,
+)
 _SILENCE_CODES = (NoticeCode.NO_ANSWER, NoticeCode.NO_ROUTE)
 """The failures that look the same for a computer that is off, and for one in another network."""
 _BUSY_NOTICE = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
@@ -45,6 +53,17 @@ class InviterNotReached(Exception):
     def __init__(self, problems: tuple[Unreached, ...]) -> None:
         super().__init__("the inviter was not reached")
         self.problems = problems
+
+
+def passes_of(invitation: Invitation, transcript: bytes) -> list[bytes]:
+    """Prove an invitation within a handshake: to a machine that can admit by it, and to its introducers."""
+    if invitation.kind is Kind.CIRCLE:
+        passes = [b"".join(link_proof(invitation.secret, transcript))]
+    else:
+        passes = [proof_of(invitation.kind, invitation.secret, transcript)]
+    if invitation.introducers:
+        passes.append(handle_proof(invitation_handle(invitation.secret), transcript))
+    return passes
 
 
 def connected_inviters(network: Network, invitation: Invitation) -> list[Connection]:
@@ -83,11 +102,14 @@ async def dial_inviter(
     async def dial_through_tor(*, await_turn: AwaitTurn) -> Connection:
         return check_person(await network.dial_onion(invitation.onion, await_turn=await_turn))
 
-    def check_person(connection: Connection) -> Connection:
-        if not invitation.is_by(connection.peer.author):
+    def check_inviter(peer: PeerAuthenticated) -> None:
+        if not invitation.is_by(peer.author):
             raise ConnectionError(
                 Notice(f"the pkn of another person {_OTHER_NETWORK_TEXT}", code=NoticeCode.ANOTHER_PERSON)
             )
+
+    def check_person(connection: Connection) -> Connection:
+        check_inviter(connection.peer)
         return connection
 
     async def dial_directly(address: Address, *, await_turn: AwaitTurn) -> Connection:
@@ -97,8 +119,13 @@ async def dial_inviter(
                 timer.reschedule(None)
             await await_turn()
 
+        # A team's link also names the addresses of other admins, who are asked afterwards.
+        check = None if invitation.kind is Kind.CIRCLE else check_inviter
         async with asyncio.timeout(DIAL_TIMEOUT_SECONDS) as timer:
-            return check_person(await network.dial(address.host, address.port, await_turn=begin_handshake))
+            connection = await network.dial(
+                address.host, address.port, await_turn=begin_handshake, check=check
+            )
+        return check_person(connection)
 
     async def dial_via_friend(
         dial: Callable[[], Awaitable[Connection]], *, await_turn: AwaitTurn
@@ -134,4 +161,6 @@ async def dial_inviter(
 def _describe_failure(failure: DialFailure) -> str:
     if failure.outcome is DialOutcome.SELF:
         return Notice(f"this computer itself {_OTHER_NETWORK_TEXT}", code=NoticeCode.OWN_ADDRESS)
+    if failure.code is NoticeCode.NOT_VISIBLE:
+        return _UNKNOWN_INVITATION_NOTICE
     return _BUSY_NOTICE if failure.code is NoticeCode.CROWDED else failure.to_notice()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from pkn_protocol.reach.onions import is_onion
@@ -72,11 +72,15 @@ class AddressBook:
     def has_pinned_address(self) -> bool:
         return any(entry.is_pinned for entry in self.entries)
 
-    def addresses_to_dial(self, scope: CallScope = CallScope.ANYWHERE) -> tuple[Address, ...]:
+    def addresses_to_dial(
+        self,
+        scope: CallScope = CallScope.ANYWHERE,
+        may_call: Callable[[AddressEntry], bool] = lambda entry: True,
+    ) -> tuple[Address, ...]:
         return tuple(
             entry.address
             for entry in self.entries
-            if entry.address not in self.wrong_addresses and self._is_within(entry, scope)
+            if entry.address not in self.wrong_addresses and self._is_within(entry, scope) and may_call(entry)
         )
 
     def _is_within(self, entry: AddressEntry, scope: CallScope) -> bool:

@@ -41,6 +41,9 @@ class ComputerFacts:
     mdns_error: str = ""
     announcement: Announcement = Announcement.SEEN
     is_hidden: bool = False
+    unknown_nearby: int = 0
+    silent_nearby: int = 0
+    """As in `Peers`."""
     has_neighbour: bool = False
     """Whether a computer of the local network is connected."""
 
@@ -181,6 +184,9 @@ def explain_solitude(computer: ComputerFacts, port: int) -> Alert:
     kind = AlertKind.NOBODY_FOUND
     if computer.is_hidden:
         return kind.note("this computer hides from strangers", "meet people by an invitation")
+    if computer.unknown_nearby or computer.silent_nearby:
+        text = "other computers are in this network, but strangers meet only where both are visible"
+        return kind.note(text, Notice("meet people by an invitation", NextStep(Step.LIST_PEERS)))
     if computer.announcement is not Announcement.OFF:
         text = "no other computer was found on this network yet; a guest Wi-Fi may keep them apart"
         return kind.note(text, Notice("", _connect_step()))

@@ -8,6 +8,7 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode, WrongDevice
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
+from pknd.network.channel.network import HIDDEN_REASON
 from pknd.network.channel.tunnels import ProxyFailed
 
 FIRST_BACKOFF_SECONDS = 1.0
@@ -26,6 +27,7 @@ ALLOW_NETWORK_ADVICE = (
     "on macOS allow Python in System Settings > Privacy & Security > Local Network, and restart pkn; "
     "if it is not listed, turn off the start at login; elsewhere check this computer's firewall"
 )
+_NOT_VISIBLE_ADVICE = "ask its owner for an invitation, or to become visible if you share a local network"
 DIAL_ADVICE = {
     NoticeCode.UNKNOWN_HOST: "check its spelling, and that this computer is online",
     NoticeCode.PORT_CLOSED: "start pkn there, or check the port and its firewall",
@@ -67,6 +69,8 @@ def explain_failure(error: Exception) -> DialFailure:
     """Describe the error of a dial, in the same words for the peer list, `connect` and `join`."""
     if isinstance(error, WrongDevice):
         return DialFailure(DialOutcome.WRONG_DEVICE, error.reason, answering_device=DeviceId(error.device))
+    if isinstance(error, ChannelError) and HIDDEN_REASON in error.reason:
+        return DialFailure(DialOutcome.REFUSED, error.reason, _NOT_VISIBLE_ADVICE, NoticeCode.NOT_VISIBLE)
     if isinstance(error, ChannelError):
         is_busy = error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW)
         return DialFailure(outcome_of(error.code), error.reason, code=NoticeCode.CROWDED if is_busy else None)

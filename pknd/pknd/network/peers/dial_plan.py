@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import field
+from functools import partial
 
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import dataclass, value_class
@@ -113,7 +114,8 @@ class Target:
 class DialPlan:
     """Targets with their addresses, failures and next dials.
 
-    `random` spreads dials in time. `call_scope` says at which of its addresses a target may be dialled.
+    `random` spreads dials in time. `call_scope` says at which of its addresses a target may be dialled, and
+    `may_call` has to allow the address too.
     """
 
     def __init__(
@@ -122,7 +124,9 @@ class DialPlan:
         *,
         random: Callable[[], float],
         call_scope: Callable[[Key], CallScope] = lambda key: CallScope.ANYWHERE,
+        may_call: Callable[[Key, AddressEntry], bool] = lambda key, entry: True,
     ) -> None:
+        self._may_call = may_call
         self._call_scope = call_scope
         self._own_device = own_device
         self._random = random
@@ -138,7 +142,9 @@ class DialPlan:
 
     def addresses_to_dial(self, key: Key) -> tuple[Address, ...]:
         target = self.targets.get(key)
-        return () if target is None else target.address_book.addresses_to_dial(self._call_scope(key))
+        if target is None:
+            return ()
+        return target.address_book.addresses_to_dial(self._call_scope(key), partial(self._may_call, key))
 
     def add_addresses(self, key: Key, entries: Iterable[AddressEntry], found_by: str, now: float) -> bool:
         """Add addresses of a target. Return whether any is new, which resets its backoff."""

@@ -12,6 +12,7 @@ from typing import Protocol
 from cachetools import FIFOCache, TTLCache
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood, ViewLimits
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base import log
@@ -72,6 +73,7 @@ class Dialer:
         describe: Callable[[DeviceId], NeighbourCandidate[Key]] = NeighbourCandidate,
         limits: ViewLimits | None = None,
         call_scope: Callable[[Key], CallScope] = lambda key: CallScope.ANYWHERE,
+        may_call: Callable[[Key, AddressEntry], bool] = lambda key, entry: True,
         has_moved: Callable[[], Awaitable[bool]] | None = None,
         wall_clock: Callable[[], int] = int,
         on_wrong_device: Callable[[DeviceId, Address, DeviceId], Awaitable[None]] | None = None,
@@ -82,6 +84,7 @@ class Dialer:
 
         `known_devices` lists the devices that were met before. `describe` returns the facts about a device by
         which neighbours are chosen. `call_scope` says at which of its addresses a target may be dialled.
+        `may_call` forbids the addresses at which a stranger must not see this machine.
         `has_moved` tells whether this machine is in another network, before `forget_network` reports it.
 
         `on_wrong_device` is awaited when another device has answered at an address. Its arguments are the
@@ -100,7 +103,7 @@ class Dialer:
         self._clock = clock
         self._known_devices = known_devices
         self._describe_device = describe
-        self._plan = DialPlan(own_device, random=random, call_scope=call_scope)
+        self._plan = DialPlan(own_device, random=random, call_scope=call_scope, may_call=may_call)
         self._neighbour_selector: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
         self._devices_to_disconnect: dict[DeviceId, None] = {}
         self._newly_dialled_devices: set[DeviceId] = set()
@@ -185,6 +188,10 @@ class Dialer:
         if entries and self._plan.add_addresses(device, entries, found_by, self._clock()):
             self._wake.set()
 
+    def wake(self) -> None:
+        """Look again at the unknown instances, whose devices may be known by now."""
+        self._wake.set()
+
     def retry_all(self) -> None:
         """Dial all targets soon."""
         self._plan.retry_all(self._clock())
@@ -216,9 +223,44 @@ class Dialer:
     def settled_instances(self) -> set[str | None]:
         """List the mDNS instances that need not answer the next query.
 
-        An instance need not answer if it is connected, or if its last dial did not fail.
+        An instance has to answer if its last dial failed, or if it is only counted.
         """
-        return {target.instance for key, target in self._plan.targets.items() if not self._is_unreached(key)}
+        counted = self._uncalled_targets() | self._refusing_targets()
+        targets = self._plan.targets.items()
+        return {target.instance for key, target in targets if not (key in counted or self._is_unreached(key))}
+
+    def uncalled_hosts(self) -> list[str]:
+        """List an address of each announced stranger who is not called, since this machine is not visible."""
+        return [book.announced_addresses[0][0] for book in self._uncalled_targets().values()]
+
+    def count_refusing(self) -> int:
+        """Count the announced computers that do not answer strangers."""
+        return len(self._refusing_targets().keys() - self._uncalled_targets().keys())
+
+    def _announced_targets(self) -> dict[Key, AddressBook]:
+        return {
+            key: target.address_book
+            for key, target in self._plan.targets.items()
+            if target.address_book.announced_addresses
+            and not (isinstance(key, bytes) and self._network.is_connected(key))
+        }
+
+    def _uncalled_targets(self) -> dict[Key, AddressBook]:
+        return {
+            key: book
+            for key, book in self._announced_targets().items()
+            if book.addresses_to_dial(self._call_scope(key)) and not self._plan.addresses_to_dial(key)
+        }
+
+    def _refusing_targets(self) -> dict[Key, AddressBook]:
+        return {
+            key: book
+            for key, book in self._announced_targets().items()
+            if any(
+                entry.is_failing and entry.failure and entry.failure.code is NoticeCode.NOT_VISIBLE
+                for entry in book.entries
+            )
+        }
 
     def unreached_targets(self) -> dict[Key, Target]:
         """List the targets that are announced on this network, and whose last dial has failed."""
@@ -229,8 +271,11 @@ class Dialer:
         }
         for key, (target, _) in self._silent_targets.items():
             unreached.setdefault(key, target)
+        uncalled = self._uncalled_targets()
         return {
-            key: target for key, target in unreached.items() if self._call_scope(key) is not CallScope.NOWHERE
+            key: target
+            for key, target in unreached.items()
+            if self._call_scope(key) is not CallScope.NOWHERE and key not in uncalled
         }
 
     def count_passed_over(self) -> int:
@@ -410,9 +455,11 @@ class Dialer:
         depends_on_network = self._call_scope(dial.key) is not CallScope.ANYWHERE
         if depends_on_network and self._has_moved is not None and await self._has_moved():
             return None
+        allowed = self._plan.addresses_to_dial(dial.key) if depends_on_network else dial.addresses
         attempts = {
             address: partial(self._network.dial, *address, expected=dial.expected_device)
             for address in dial.addresses
+            if address in allowed
         }
         connection = await race_dials(attempts, on_failure)
         for address, device in wrong_devices.items():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import socket
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -46,7 +46,7 @@ def _addresses_of(adapters: Sequence[ifaddr.Adapter], *, both_families: bool = F
     for adapter in adapters:
         # Windows also lists the fixed address of an unplugged adapter. Plugging it in is then a change.
         own_addresses = [ip.ip for ip in adapter.ips if isinstance(ip.ip, str) and is_own_address(ip.ip)]
-        if both_families or all(address.startswith(_SELF_ASSIGNED_PREFIXES) for address in own_addresses):
+        if both_families or all(map(is_self_assigned, own_addresses)):
             own_addresses += list(filter(is_own_address, _ipv6_addresses(adapter)))[:1]
         by_adapter.append(own_addresses)
     return choose_reachable(*by_adapter)
@@ -101,15 +101,29 @@ def interface_ipv6_addresses() -> list[str]:
     ]
 
 
-def own_subnets() -> list[Subnet]:
-    subnets: list[Subnet] = []
+def subnets_by_adapter() -> dict[str, list[Subnet]]:
+    by_adapter: dict[str, list[Subnet]] = {}
     for adapter in list_adapters():
+        subnets = by_adapter.setdefault(adapter.name, [])
         for ip in adapter.ips:
             if isinstance(ip.ip, str):
                 subnets.append(ipaddress.IPv4Interface((ip.ip, ip.network_prefix)))
             elif ip.ip[0] in _ipv6_addresses(adapter):
                 subnets.append(ipaddress.IPv6Interface((ip.ip[0], ip.network_prefix)))
-    return subnets
+    return by_adapter
+
+
+def lies_in(host: str, subnets: Iterable[Subnet]) -> bool:
+    """Tell whether a text is an IP address in one of the subnets."""
+    try:
+        address = ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return any(address in subnet.network for subnet in subnets)
+
+
+def is_self_assigned(address: str) -> bool:
+    return address.startswith(_SELF_ASSIGNED_PREFIXES)
 
 
 def _ipv6_addresses(adapter: ifaddr.Adapter) -> list[str]:

@@ -15,6 +15,8 @@ from pknd.network.peers.dial_plan import Key
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.storage.store.social.peers import MAX_PEERS
+from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.store import Store
 
 MAX_DEVICES_WITH_AUTHORS = 256
 """Limit on the cache that tells, for each device, which authors' records the device stores."""
@@ -75,6 +77,16 @@ class NeighbourCandidates:
 
     def add_device(self, device: DeviceId, author: AuthorId | None) -> None:
         self._devices.add(device, author)
+
+    async def add_unmet_devices(self, store: Store) -> None:
+        """Add the stored devices of friends and colleagues, so that their announcements are recognised."""
+        people = self._people.view.friends_and_colleagues
+        owners = await store.read(
+            lambda db: {device: person for person in people for device in devices_of(db, person)}
+        )
+        for device, person in owners.items():
+            if self._devices.author_of(device) is None and len(self._devices) < MAX_PEERS:
+                self._devices.add(device, person)
 
     def author_of(self, key: Key) -> AuthorId | None:
         return self._devices.author_of(DeviceId(key)) if isinstance(key, bytes) else None

@@ -11,14 +11,15 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import AsyncExitStack
 from hashlib import blake2b
 from importlib import import_module
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from cachetools import FIFOCache
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.invitations.invitation import hash_key
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback
-from pkn_protocol.records.ids import DeviceId
+from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.libraries.registry import LibraryError, loading_libraries
@@ -30,7 +31,7 @@ from pknd.network.peers.interfaces import (
     has_network,
     interface_ipv6_addresses,
     is_own_address,
-    own_subnets,
+    subnets_by_adapter,
 )
 
 if TYPE_CHECKING:
@@ -70,19 +71,30 @@ _MAX_OWN_NAMES = 16
 class FoundInstance:
     """An mDNS instance on the local network, with the addresses and port at which it listens.
 
-    Peers that know its device recognise it by `blinded_id`.
+    Peers that know its device recognise it by `blinded_id`, and the holders of its owner's invitations by
+    `blinded_owner`, which is hexadecimal.
     """
 
     instance: str
     addresses: tuple[str, ...]
     port: int
     blinded_id: bytes
+    blinded_owner: bytes = b""
 
 
-def blinded_id(device: DeviceId, instance: str) -> bytes:
-    """Hash a device's key with an instance name. Only a peer that knows the key can recognise the result."""
+class _Link(NamedTuple):
+    """One adapter's addresses of one IP family, and the addresses that are announced there."""
+
+    interfaces: list[str]
+    announced_addresses: list[str]
+    askers: Sequence[Subnet] | None
+    """The subnets whose questions are answered, or None if this machine has no other adapter."""
+
+
+def blinded_id(key: bytes, instance: str) -> bytes:
+    """Hash a key with an instance name. Only a peer that knows the key can recognise the result."""
     return blake2b(
-        device + instance.encode(), digest_size=BLINDED_ID_BYTES, person=_HASH_PERSONALISATION
+        key + instance.encode(), digest_size=BLINDED_ID_BYTES, person=_HASH_PERSONALISATION
     ).digest()
 
 
@@ -100,10 +112,12 @@ class LocalDiscovery:
         device: DeviceId,
         *,
         random_bytes: Callable[[int], bytes],
+        owner: AuthorId | None = None,
         on_found: Callable[[FoundInstance], None],
         on_lost: Callable[[str, bool], None] = lambda instance, is_silent: None,
     ) -> None:
         self._device = device
+        self._owner = owner
         self._random_bytes = random_bytes
         self._on_found = on_found
         self._on_lost = on_lost
@@ -115,11 +129,11 @@ class LocalDiscovery:
         self.is_offline = False
         self.start_error = ""
         """Why mDNS did not start for some IP family, if it did not."""
-        self._families_without_port: list[tuple[list[str], list[str]]] = []
-        """For each IP family whose port was taken: its interfaces, and the addresses to announce."""
+        self._links_without_port: list[_Link] = []
         self._denied_hosts: tuple[str, ...] = ()
         self._port = 0
         self.subnets: list[Subnet] = []
+        self._subnets_by_adapter: dict[str, list[Subnet]] = {}
         self._own_names: deque[str] = deque(maxlen=_MAX_OWN_NAMES)
         self._transports: list[MdnsTransport] = []
         self._unanswered_counts: dict[str, int] = {}
@@ -158,6 +172,14 @@ class LocalDiscovery:
         clone = next(filter(self._is_clone, self._instances.values()), None)
         return "" if clone is None else clone.addresses[0]
 
+    def instances_of(self, key_hash: bytes) -> list[FoundInstance]:
+        """List the announced computers of the person whom an invitation names by this hash."""
+        return [
+            instance
+            for name, instance in self._instances.items()
+            if instance.blinded_owner == blinded_id(key_hash, name.partition(".")[0]).hex().encode()
+        ]
+
     def _is_clone(self, instance: FoundInstance) -> bool:
         """Tell whether an instance has this device's key, but runs at another address or port."""
         if blinded_id(self._device, instance.instance.partition(".")[0]) != instance.blinded_id:
@@ -193,7 +215,8 @@ class LocalDiscovery:
         is_wildcard = host in _WILDCARD_HOSTS
         addresses = await asyncio.to_thread(discovery_addresses) if is_wildcard or host is None else [host]
         self._is_loopback_only = all(map(is_loopback, addresses))
-        self.subnets = await asyncio.to_thread(own_subnets)
+        self._subnets_by_adapter = await asyncio.to_thread(subnets_by_adapter)
+        self.subnets = [subnet for subnets in self._subnets_by_adapter.values() for subnet in subnets]
         self.is_offline = is_wildcard and not await asyncio.to_thread(has_network)
         self.external_ipv4 = [
             address for address in addresses if ":" not in address and not is_loopback(address)
@@ -213,22 +236,33 @@ class LocalDiscovery:
             [] if self._is_loopback_only or host not in _WILDCARD_HOSTS else interface_ipv6_addresses()
         )
         announced_addresses = list(dict.fromkeys((*addresses, *ipv6_addresses))) if announces else []
-        # A socket for both families does not work on every system.
-        families = (
-            [address for address in addresses if is_ipv6(address) == wants_ipv6]
-            for wants_ipv6 in (False, True)
-        )
-        family_start_results = await asyncio.gather(
-            *(self._start_family(family, announced_addresses) for family in families if family)
-        )
-        if announces and not any(family_start_results):
+        links = self._list_links(addresses, announced_addresses)
+        has_started = await asyncio.gather(*map(self._start_link, links))
+        if announces and not any(has_started):
             self._state = Announcement.NOT_SEEN
 
-    async def _start_family(self, interfaces: list[str], announced_addresses: list[str]) -> bool:
-        """Browse on the interfaces of one IP family, and announce `announced_addresses`, if any.
+    def _list_links(self, addresses: list[str], announced_addresses: list[str]) -> list[_Link]:
+        """Group the addresses by adapter, so that no network learns those of another."""
+        adapter_of = {
+            str(subnet.ip): name for name, subnets in self._subnets_by_adapter.items() for subnet in subnets
+        }
+        # A socket for both families does not work on every system.
+        groups: dict[tuple[str, bool], list[str]] = {}
+        for address in addresses:
+            groups.setdefault((adapter_of.get(address, ""), is_ipv6(address)), []).append(address)
+        has_several = len({adapter for adapter, _ in groups}) > 1
+        return [
+            _Link(
+                interfaces,
+                [address for address in announced_addresses if adapter_of.get(address, "") == adapter],
+                self._subnets_by_adapter.get(adapter, []) if has_several else None,
+            )
+            for (adapter, _), interfaces in groups.items()
+        ]
 
-        Return whether that succeeded.
-        """
+    async def _start_link(self, link: _Link) -> bool:
+        """Browse on a link, and announce its addresses, if any. Return whether that succeeded."""
+        interfaces, announced_addresses, askers = link
         try:
             # The library would leave its sockets open.
             if not all(map(is_own_address, interfaces)):
@@ -238,39 +272,38 @@ class LocalDiscovery:
             transport: MdnsTransport = module.MdnsTransport(SERVICE_TYPE, self)
             async with AsyncExitStack() as opening:
                 opening.push_async_callback(transport.close)
-                await transport.open(interfaces)
+                await transport.open(interfaces, askers)
                 self._exit_stack.push_async_exit(opening.pop_all())
             self._transports.append(transport)
             self.send_query()
             if announced_addresses:
                 addresses = [_pack_address(address) for address in announced_addresses]
                 properties = {"v": "1", "id": blinded_id(self._device, self._instance_name).hex()}
+                if self._owner is not None:
+                    properties["by"] = blinded_id(hash_key(self._owner), self._instance_name).hex()
                 await transport.announce(self._instance_name, addresses, self._port, properties)
         except (OSError, LibraryError) as error:
             self.start_error = str(error) or type(error).__name__
             log.event("mdns.failed", LogLevel.WARNING, error=self.start_error)
             if isinstance(error, OSError) and error.errno in _PORT_TAKEN_ERRORS:
-                self._families_without_port.append((interfaces, announced_addresses))
+                self._links_without_port.append(link)
             return False
         return True
 
     @property
     def is_port_taken(self) -> bool:
-        return bool(self._families_without_port)
+        return bool(self._links_without_port)
 
     async def retry_taken_port(self) -> None:
-        """Start the IP families whose port was taken, if it is free by now."""
-        families = self._families_without_port
-        for interfaces, _ in families:
-            if not await asyncio.to_thread(_is_port_free, ipv6=is_ipv6(interfaces[0])):
+        """Start the links whose port was taken, if it is free by now."""
+        links = self._links_without_port
+        for link in links:
+            if not await asyncio.to_thread(_is_port_free, ipv6=is_ipv6(link.interfaces[0])):
                 return
-        self._families_without_port = []
+        self._links_without_port = []
         self.start_error = ""
-        for interfaces, announced_addresses in families:
-            if (
-                await self._start_family(interfaces, announced_addresses)
-                and self._state is Announcement.NOT_SEEN
-            ):
+        for link in links:
+            if await self._start_link(link) and self._state is Announcement.NOT_SEEN:
                 self._state = Announcement.WAITING
                 self._started_at = asyncio.get_running_loop().time()
 
@@ -278,7 +311,7 @@ class LocalDiscovery:
         """Withdraw this daemon's announcement with an mDNS goodbye, and stop listening."""
         self._state = Announcement.OFF
         self.start_error = ""
-        self._families_without_port = []
+        self._links_without_port = []
         self._transports.clear()
         await self._tasks.stop()
         try:
@@ -366,7 +399,8 @@ def read_announcement(
         return not is_in_own_subnet, address.startswith(LINK_LOCAL_PREFIX), is_ipv6(address), address
 
     usable.sort(key=rank)
-    return FoundInstance(name, tuple(usable[:_MAX_ADDRESSES]), info.port, blinded) if usable else None
+    owner = properties.get(b"by") or b""
+    return FoundInstance(name, tuple(usable[:_MAX_ADDRESSES]), info.port, blinded, owner) if usable else None
 
 
 def _is_diallable(address: str, *, loopback_only: bool) -> bool:

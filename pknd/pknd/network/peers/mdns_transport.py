@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import AsyncExitStack, contextmanager
 from functools import partial
-from typing import Protocol
+from typing import Any, Protocol
 
 from zeroconf import (  # type: ignore[attr-defined]
     DNSOutgoing,
@@ -22,8 +23,10 @@ from zeroconf import Error as ZeroconfError
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
 from pkn_protocol.reach.addresses import is_ipv6
+from pknd.network.peers.interfaces import Subnet, lies_in
 
 _RESOLVE_TIMEOUT_MS = 3000
+_RESPONSE_FLAG = 0x80
 _TYPE_PTR = 12
 _CLASS_IN = 1
 _PTR_TTL_SECONDS = 4500
@@ -43,6 +46,25 @@ class InstanceListener(Protocol):
     def on_removed(self, name: str) -> None: ...
 
 
+class _QuestionFilter(asyncio.DatagramProtocol):
+    """Filter that keeps the questions of other networks from a responder, which hears all adapters."""
+
+    def __init__(self, responder: Any, subnets: Sequence[Subnet], adapter_indexes: set[int]) -> None:
+        self._responder = responder
+        self._subnets = subnets
+        self._adapter_indexes = adapter_indexes
+
+    def datagram_received(self, data: bytes, addr: tuple[Any, ...]) -> None:
+        is_response = len(data) > 2 and data[2] & _RESPONSE_FLAG
+        # A link-local sender of IPv6 comes with the index of its adapter.
+        is_on_link = len(addr) > 3 and addr[3] in self._adapter_indexes
+        if is_response or is_on_link or lies_in(addr[0], self._subnets):
+            self._responder.datagram_received(data, addr)
+
+    def error_received(self, exc: Exception) -> None:
+        self._responder.error_received(exc)
+
+
 class MdnsTransport(RecordUpdateListener):
     """mDNS for one service type, on interfaces of one IP family. Its methods raise OSError."""
 
@@ -51,8 +73,8 @@ class MdnsTransport(RecordUpdateListener):
         self._listener = listener
         self._exit_stack = AsyncExitStack()
 
-    async def open(self, interfaces: list[str]) -> None:
-        """Begin to listen. Call `close` even if this fails."""
+    async def open(self, interfaces: list[str], askers: Sequence[Subnet] | None = None) -> None:
+        """Begin to listen, and answer only the `askers`, if given. Call `close` even if this fails."""
         version = IPVersion.V6Only if all(map(is_ipv6, interfaces)) else IPVersion.V4Only
         with _as_os_error():
             self._responder = AsyncZeroconf(interfaces=interfaces, ip_version=version)
@@ -67,6 +89,13 @@ class MdnsTransport(RecordUpdateListener):
             for engine in (self._responder.zeroconf, self._querier.zeroconf):
                 engine.async_add_listener(self, None)
                 await engine.async_wait_for_start()
+        if askers is not None:
+            sockets = self._responder.zeroconf.engine
+            indexes = {sender.sock_name[3] for sender in sockets.senders if sender.is_ipv6} - {0}
+            for reader in sockets.readers:
+                reader.transport.set_protocol(
+                    _QuestionFilter(reader.transport.get_protocol(), askers, indexes)
+                )
 
     async def announce(
         self, instance: str, addresses: list[bytes], port: int, properties: dict[str, str]

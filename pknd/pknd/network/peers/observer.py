@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
-from contextlib import suppress
-
 from cachetools import TTLCache
 
 from pkn_protocol.channel.errors import CloseCode
@@ -16,6 +13,7 @@ from pknd.network.channel.network import Network
 from pknd.network.peers.diagnosis import ComputerFacts, Neighbour, find_trouble
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import RECHECK_SECONDS, USER_WAIT_SECONDS, DiscoveryTimer
+from pknd.network.peers.interfaces import lies_in
 from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.service import PeerDirectory, join_address, parse_address
 from pknd.network.sync.service import Sync
@@ -99,7 +97,9 @@ class NetworkObserver:
             is_mdns_port_taken=discovery.is_port_taken,
             mdns_error=discovery.start_error,
             announcement=discovery.announcement_state,
-            is_hidden=self._config.config.hidden,
+            is_hidden=bool(self._config.config.hidden),
+            unknown_nearby=len(self._dialer.uncalled_hosts()),
+            silent_nearby=self._dialer.count_refusing(),
             has_neighbour=any(
                 self.is_local(connection.address) for connection in self._network.connections.values()
             ),
@@ -107,10 +107,7 @@ class NetworkObserver:
 
     def is_local(self, host: str) -> bool:
         """Tell whether a host lies in a network that this computer is in now."""
-        with suppress(ValueError):
-            address = ipaddress.ip_address(host)
-            return address.is_loopback or any(address in subnet.network for subnet in self._discovery.subnets)
-        return False
+        return is_loopback(host) or lies_in(host, self._discovery.subnets)
 
     def _list_unreached(self) -> list[Neighbour]:
         view = self._people.view

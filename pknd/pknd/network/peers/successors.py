@@ -5,13 +5,15 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.alerts import AlertKind
-from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
 from pknd.network.channel.network import Network
 from pknd.network.peers.address_book import Address
 from pknd.network.peers.call_rule import is_refused
+from pknd.network.peers.dial_outcome import DialOutcome, explain_failure
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.service import PeerDirectory, join_address, to_saved_book
 from pknd.social.trust.view import CurrentView
@@ -63,7 +65,8 @@ class Successors:
             connection = await self._network.dial(*address, expected=answering, person=row.author)
         except (ChannelError, OSError) as error:
             log.event("peer.no_successor", device=answering.hex()[:16], error=str(error))
-            if isinstance(error, ChannelError) and error.code is CloseCode.WRONG_DEVICE:
+            failure = explain_failure(error)
+            if failure.outcome is DialOutcome.WRONG_DEVICE or failure.code is NoticeCode.NOT_VISIBLE:
                 self._impostors[expected] = answering
             return
         await self._directory.remember_manual_peer(connection, address)

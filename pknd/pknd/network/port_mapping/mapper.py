@@ -9,8 +9,7 @@ import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable
 from ipaddress import ip_address
 
-from pkn_protocol.alerts import AlertKind
-from pkn_protocol.control.status import Alert, LogLevel, SettingSource
+from pkn_protocol.control.status import LogLevel, SettingSource
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.base import log
 from pknd.base.libraries.registry import LibraryError, loading_libraries
@@ -108,16 +107,9 @@ class PortMapper:
         """The sentence that tells the user of the open port."""
         if self.external_address is None:
             return None
-        return (
-            f"your router has opened port {self.external_address[1]} for pkn, so anybody on the "
-            "internet can connect"
-            " and read what is public (setting open_port)"
-        )
-
-    async def alerts(self) -> list[Alert]:
-        """Return an alert if a port is open that the user has not asked for."""
-        is_set_by_user = await self._is_set_by_user()
-        return [] if self.notice is None or is_set_by_user else [AlertKind.PORT_OPEN.note(self.notice)]
+        who = "anybody on the internet" if self._config.config.hidden is False else "people whom you invite"
+        _, port = self.external_address
+        return f"your router has opened port {port} for pkn, so {who} can connect (setting open_port)"
 
     async def recheck_need(self) -> None:
         """Check whether the port is needed, after people, circles or invitations have changed."""

@@ -95,7 +95,7 @@ class Config:
     listen: ListenAddress
     public_address: str | None
     mdns: bool
-    hidden: bool
+    hidden: bool | None
     open_port: bool
     reach: str
     tor: bool
@@ -344,11 +344,12 @@ SETTINGS: dict[str, SettingRule] = {
         needs_restart=True,
     ),
     "hidden": SettingRule(
-        _parse_bool,
-        "false",
-        "true or false",
+        lambda text: None if text.lower() == "automatic" else _parse_bool(text),
+        "automatic",
+        "automatic, true or false",
         "hidden = true",
-        "Do not announce this computer, and answer only people whom you know or have invited.",
+        "Where strangers see this computer. Automatic: in the networks that you have chosen. True: nowhere, "
+        "and it does not announce itself. False: everywhere, the internet too.",
     ),
     "open_port": SettingRule(
         _parse_bool,

@@ -6,11 +6,13 @@ from pkn_protocol.channel.declaration import KIB, Message, Stage, message
 from pkn_protocol.channel.wire_types import KEY, NUMBER, PORT, RECORD, SIGNATURE
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.limits import KIND_BYTES, RECORD_BYTES
-from pkn_protocol.records.schema import FLAG, converted, integer, octets, string, wire
+from pkn_protocol.records.schema import FLAG, converted, integer, list_of, octets, string, wire
 
 REASON_BYTES = 256
 REMOVAL_BYTES = 640
 """Limit on the record in a `Close`. With the longest reason, the message still fits its 1,024 bytes."""
+MAX_PASSES = 15
+_PASS_BYTES = 96
 _VERSION = integer(1, 2**16)
 REASON = string(REASON_BYTES, least=0)
 
@@ -49,6 +51,8 @@ class Proof(Message):
     """The token that gives access to the client's blocks."""
     knows: bool = wire(FLAG, default=False)
     """The client has the server's `device` record already, so the server need not send that record."""
+    passes: tuple[bytes, ...] = wire(list_of(octets(1, _PASS_BYTES), MAX_PASSES), default=())
+    """The client's proofs of its invitations, for a server that has not named its author."""
 
 
 @message("welcome", RECORD_BYTES + KIB, Stage.HANDSHAKE)

@@ -283,7 +283,7 @@ async def test_an_unwelcome_peer_hears_why(make: PartyFactory) -> None:
 
 
 async def test_programs_without_a_common_version_say_so(make: PartyFactory, events: Events) -> None:
-    ada, bruno = await make("ada"), await make("bruno", versions=(3, 4))
+    ada, bruno = await make("ada"), await make("bruno", versions=(4, 5))
     with pytest.raises(ChannelError, match="update the older program") as raised:
         await ada.dial(bruno)
     assert raised.value.code is CloseCode.NO_COMMON_VERSION
@@ -294,7 +294,7 @@ async def test_programs_without_a_common_version_say_so(make: PartyFactory, even
 async def test_a_newer_program_that_still_speaks_ours_is_spoken_with(make: PartyFactory) -> None:
     ada, bruno = await make("ada"), await make("bruno", versions=(1, 9))
     link = await ada.dial(bruno)
-    assert link.peer.version == 2
+    assert link.peer.version == 3
 
 
 async def test_nobody_at_the_address_is_an_error_in_words(make: PartyFactory) -> None:

@@ -13,7 +13,13 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from async_upnp_client.const import HttpRequest
 
-from pkn_system.gateways import gateway_of_bsd, gateway_of_linux, gateway_of_windows
+from pkn_system.gateways import (
+    gateway_of_bsd,
+    gateway_of_linux,
+    gateway_of_windows,
+    gateways_of_bsd,
+    with_hardware_addresses,
+)
 from pknd.network.port_mapping.datagrams import NatPmpClient, PcpClient
 from pknd.network.port_mapping.router import Lease, MappingRefused, NoAnswer, RouterAddresses
 from pknd.network.port_mapping.upnp import RouterRequester
@@ -132,3 +138,24 @@ async def test_a_reply_does_not_swallow_a_cancellation() -> None:
             was_running = opening.cancel()
             await asyncio.wait([opening])
             assert opening.cancelled() == was_running
+
+
+@pytest.mark.parametrize(
+    ("table", "hardware"),
+    [
+        (
+            "10.0.0.11 0x1 0x2 02:00:00:00:00:0b * eth0\n10.0.0.1 0x1 0x2 02:fc:00:00:00:05 * eth0\n",
+            "02:fc:00:00:00:05",
+        ),
+        ("10.0.0.1  0x1  0x0  00:00:00:00:00:00  *  eth0\n", ""),
+        ("? (10.0.0.1) at 2:fc:0:0:0:5 on en0 ifscope [ethernet]\n", "2:fc:0:0:0:5"),
+        ("? (10.0.0.1) at (incomplete) on en0\n? (10.0.0.2) at 2:fc:0:0:0:5 on en0\n", ""),
+        (
+            "Schnittstelle: 10.0.0.7 --- 0x4\r\n  10.0.0.1   02-fc-00-00-00-05   dynamisch\r\n",
+            "02-fc-00-00-00-05",
+        ),
+    ],
+)
+def test_a_routers_hardware_address_is_read_on_each_system(table: str, hardware: str) -> None:
+    routes = "default   10.0.0.1   UGScg   en0\ndefault   link#17   UCSIg   utun3\n"
+    assert with_hardware_addresses(gateways_of_bsd(routes), table) == {"10.0.0.1": hardware}

@@ -13,6 +13,7 @@ from pkn_protocol.control.circles import FRIENDS_QUESTION, TEAM_LEARNS_FRIENDS
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
 from pkn_protocol.control.status import NEWER_RELEASE, Alert, OpenConsent, OpenDefault
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.visibility import MEANING, QUESTION
 from pknd.base.advice import with_advice
 from pknd.frontends.web.common.advice import StepLink, link_for_hint
 from pknd.frontends.web.common.words import as_sentence
@@ -21,7 +22,6 @@ from pknd.frontends.web.notices.board import Answer, PageNotice
 from pknd.frontends.web.notices.safety import safety_notices
 
 _ALWAYS_SHOWN_ALERTS = (AlertKind.PAUSED.code, AlertKind.CIRCLE_DISPUTED.code, AlertKind.EARLIER_KEY.code)
-_SETTING_LABELS = {"hidden": "Hide from strangers", "open_port": "Ask the router to open a port"}
 
 
 async def start_page_notices(request: web.Request) -> list[PageNotice]:
@@ -95,12 +95,13 @@ def _removal_notice() -> PageNotice:
 async def _privacy_notices(context: WebContext) -> list[PageNotice]:
     status = context.services.status
     defaults = await status.exposing_defaults()
-    notices = [_defaults_notice(defaults)] if defaults else []
+    notices = list(map(_defaults_notice, defaults))
     occasions = ("helper", "friend") if context.social.people.view.trusted else ("helper",)
     due = (consent for consent in status.open_consents() if CONSENTS[consent.setting].occasion in occasions)
     notices += map(_consent_notice, due)
     notices = [notice for notice in notices if not await status.is_dismissed(notice.code)]
-    return [*notices, *map(_friends_notice, await status.teams_to_ask_about())]
+    teams = await status.teams_to_ask_about()
+    return [*_network_question(context), *notices, *map(_friends_notice, teams)]
 
 
 def _friends_notice(team: str) -> PageNotice:
@@ -114,16 +115,24 @@ def _friends_notice(team: str) -> PageNotice:
     )
 
 
-def _defaults_notice(defaults: Sequence[OpenDefault]) -> PageNotice:
-    sentences = (
-        f"{as_sentence(default.text)} The setting is “{_SETTING_LABELS[default.setting]}”."
-        for default in defaults
+def _network_question(context: WebContext) -> list[PageNotice]:
+    offered = context.network.visibility.open_question()
+    answers = (
+        Answer("Yes, be visible here", "on", " ".join(offered)),
+        Answer("No", "off", " ".join(offered)),
     )
+    notice = PageNotice(
+        "network", Urgency.DECISION, QUESTION, MEANING, answers=answers, answer_address="/visibility"
+    )
+    return [notice] if offered else []
+
+
+def _defaults_notice(default: OpenDefault) -> PageNotice:
     return PageNotice(
         "defaults",
         Urgency.DECISION,
-        "Strangers may see this computer.",
-        explanation=" ".join(sentences),
+        "Strangers in this network can see your name.",
+        explanation=f"pkn was first started here, so {default.text}.",
         answers=(Answer("Change…", "change"), Answer("Got it")),
         answer_address="/machine/defaults",
         is_reminder=True,

@@ -16,6 +16,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import Alert
+from pkn_protocol.reach.addresses import is_loopback
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
@@ -24,6 +25,7 @@ from pknd.frontends.web.listening import listen
 from pknd.frontends.web.phone.certificate import ensure_certificate
 from pknd.frontends.web.phone.paired import PAIRING_CODE_SECONDS, PairedBrowsers
 from pknd.network.peers.interfaces import list_adapters
+from pknd.network.peers.visibility import Visibility
 from pknd.network.port_mapping.router import default_route
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -36,11 +38,18 @@ class PhoneAccess:
     """Service that pairs, lists and removes phones' browsers, and runs the listener for them."""
 
     def __init__(
-        self, env: Environment, config: ConfigFile, make_app: Callable[[], Awaitable[web.Application]]
+        self,
+        env: Environment,
+        config: ConfigFile,
+        visibility: Visibility,
+        make_app: Callable[[], Awaitable[web.Application]],
     ) -> None:
         self._env = env
         self._config = config
+        self._visibility = visibility
         self._make_app = make_app
+        self._pairing_networks: set[str] = set()
+        """The networks that this machine was in when the pairing code was made."""
         self.paired = PairedBrowsers(env)
         self._host = _choose_listen_host(config.config.listen.host)
         self._runner: web.AppRunner | None = None
@@ -90,6 +99,8 @@ class PhoneAccess:
             )
         async with self._lock:
             fingerprint = await self._serve(hosts, [self.paired.port or PHONE_PORT, 0])
+            await self._visibility.refresh()
+            self._pairing_networks = self._visibility.present_ids()
             code, expires = self.paired.new_code()
             url, *other_urls = (
                 f"{site}/pair/{code}"
@@ -147,11 +158,26 @@ class PhoneAccess:
         # On the loop, so that no handshake meets the new certificate with the old key.
         self._tls_context.load_cert_chain(path)
         if self._runner is None:
-            self._runner, port = await listen(await self._make_app(), self._host, ports, self._tls_context)
+            self._runner, port = await listen(
+                await self._make_app(), self._host, ports, self._tls_context, self._answers
+            )
             await self.paired.save_port(port)
             self._error_message = ""
             log.event("phone.listening", address=f"{self._host}:{port}")
         return fingerprint
+
+    def network_at(self, own_address: str) -> str:
+        """Return the id of the network in which this machine has an address, or "" if there is none."""
+        network = self._visibility.network_of(own_address)
+        return "" if network is None else network.id
+
+    def _answers(self, caller: str, dialled: str) -> bool:
+        """Answer this computer and a reverse proxy, and where the user is visible or pairs a phone."""
+        if is_loopback(caller) or self.outer_address or self._visibility.is_visible_to(caller):
+            return True
+        network = self.network_at(dialled)
+        is_pairing_here = self.paired.has_code and network in self._pairing_networks
+        return is_pairing_here or self.paired.has_phone_in(network, self._site_url(dialled))
 
     async def _close_if_unused(self) -> None:
         async with self._lock:

@@ -39,6 +39,8 @@ class PairedBrowsers:
         self.port = 0
         """The port on which the paired browsers were last served, or 0 if there is none yet."""
         self._phones: dict[str, Phone] = {}
+        self._networks: dict[str, str] = {}
+        """For each browser, the id of the network from which it first came."""
         self._code = ""
         self._code_expires_at = 0
         self._open_requests: list[tuple[str, Callable[[], None]]] = []
@@ -52,6 +54,7 @@ class PairedBrowsers:
                 int(state["port"]),
                 {key: Phone(**fields) for key, fields in state["phones"]},
             )
+            self._networks = dict(state.get("networks", ()))
         except FileNotFoundError:
             pass
         except (OSError, ValueError, KeyError, TypeError) as error:
@@ -64,6 +67,13 @@ class PairedBrowsers:
     @property
     def has_code(self) -> bool:
         return self._env.now() < self._code_expires_at
+
+    def has_phone_in(self, network: str, address: str) -> bool:
+        """Tell whether a browser was paired in a network. Before its first visit, its address counts."""
+        return any(
+            self._networks[key] == network if key in self._networks else phone.address == address
+            for key, phone in self._phones.items()
+        )
 
     def new_code(self) -> tuple[str, int]:
         """Replace the pairing code. Return the new code and its expiry time."""
@@ -91,13 +101,18 @@ class PairedBrowsers:
         log.event("phone.paired", number=number)
         return cookie
 
-    async def authenticate(self, cookie: str) -> bool:
+    async def authenticate(self, cookie: str, network: str = "") -> bool:
         """Tell whether a cookie belongs to a paired browser, and record the visit."""
         key = _digest(cookie)
         now = self._env.now()
         async with self._lock:
             phone = self._phones.get(key)
-            if phone is not None and abs(now - phone.last_seen) > _LAST_SEEN_RESOLUTION_MS:
+            is_first_visit = bool(phone and network) and key not in self._networks
+            if is_first_visit:
+                self._networks[key] = network
+            if phone is not None and (
+                is_first_visit or abs(now - phone.last_seen) > _LAST_SEEN_RESOLUTION_MS
+            ):
                 self._phones[key] = replace(phone, last_seen=now)
                 with suppress(OSError):  # a full disk must not keep the user from reading
                     await self._save(self._phones)
@@ -129,7 +144,11 @@ class PairedBrowsers:
                 await self._save(self._phones)
 
     async def _save(self, phones: dict[str, Phone]) -> None:
-        state = {"port": self.port, "phones": [(key, asdict(phone)) for key, phone in phones.items()]}
+        state = {
+            "port": self.port,
+            "phones": [(key, asdict(phone)) for key, phone in phones.items()],
+            "networks": {key: network for key, network in self._networks.items() if key in phones},
+        }
         await asyncio.to_thread(replace_file, self._path, json.dumps(state).encode(), private=True)
         self._phones = phones
         for key, abort in self._open_requests:

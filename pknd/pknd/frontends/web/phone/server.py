@@ -76,7 +76,8 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
             else refuse_request(request, "site")
         )
     cookie = request.cookies.get(_cookie_name(context), "")
-    if not await context.phones.paired.authenticate(cookie):
+    network = context.phones.network_at(transport.get_extra_info("sockname")[0])
+    if not await context.phones.paired.authenticate(cookie, network):
         return _render_not_paired_page(request)
     request[COOKIE] = cookie
     with context.phones.paired.track_request(cookie, transport.abort):

@@ -16,6 +16,7 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import SettingSource, Status
+from pkn_protocol.control.visibility import VisibilityRequest
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import firewall_instructions
@@ -30,8 +31,18 @@ from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.frontends.web.settings.login import run_service_command
 from pknd.storage.store.settings import NOTICE_READ
 
-_NON_CHECKBOX_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port", "lead_texts")
-_CHECKBOX_SETTINGS = ("mdns", "hidden")
+_NON_CHECKBOX_SETTINGS = (
+    "name",
+    "default_audience",
+    "max_disk",
+    "lang",
+    "reach",
+    "open_port",
+    "lead_texts",
+    "hidden",
+)
+_CHECKBOX_SETTINGS = ("mdns",)
+_PLACES_AFTER_CHOICE = {"people": "/people", "settings": "/machine#visible"}
 _SETTINGS_BLANK_IF_DEFAULT = ("max_disk",)
 # The limits keep the address within the 8 KiB of a request line.
 _BOOKMARKLET = (
@@ -46,6 +57,7 @@ def routes() -> list[WebRoute]:
         get("/settings", _show_settings),
         get("/machine/notices", _show_notices),
         post("/machine", _save_settings, when_removed=True),
+        post("/visibility", _choose_networks, when_removed=True),
         post("/machine/login", _set_start_at_login, when_removed=True),
         post("/machine/skip-release", _skip_release, when_removed=True),
         *(post(f"/machine/{code}", partial(_answer_notice, code), when_removed=True) for code in NOTICE_READ),
@@ -80,6 +92,7 @@ async def _show_settings(
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
         firewall=firewall,
+        visibility=await services.network.visibility.describe(),
         notices=await _gather_notices(context, status, firewall),
         undelivered=await services.network.deliveries.undelivered(),
         trouble=error_text,
@@ -147,6 +160,16 @@ async def _save_settings(request: web.Request) -> web.StreamResponse:
     return redirect_to("/machine")
 
 
+async def _choose_networks(request: web.Request) -> web.StreamResponse:
+    """Become visible, or take that back. The form names the networks, since the computer may have moved."""
+    context = request.app[CONTEXT]
+    fields = await context.read_form(request)
+    is_on = "on" in fields
+    networks = tuple(form_field(fields, "on" if is_on else "off").split())
+    await context.network.visibility.choose(VisibilityRequest(is_on, networks))
+    return redirect_to(_PLACES_AFTER_CHOICE.get(form_field(fields, "back"), "/"))
+
+
 async def _set_start_at_login(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     is_on = form_field(await context.read_form(request), "login") == "on"
@@ -173,7 +196,7 @@ async def _answer_notice(code: str, request: web.Request) -> web.StreamResponse:
         await context.social.settings.set(consent.setting, form_field(fields, consent.form_field))
     elif consent is None or consent in context.social.people.view.default_consents:
         await context.services.status.dismiss(code)
-    return redirect_to("/machine?advanced=1#usual" if "change" in fields else "/")
+    return redirect_to("/machine#visible" if "change" in fields else "/")
 
 
 async def _show_semantic_search(request: web.Request) -> web.StreamResponse:

@@ -1,0 +1,69 @@
+"""`pkn visible`."""
+
+from __future__ import annotations
+
+import click
+
+from pkn_cli.command import DefaultGroup
+from pkn_cli.context import App
+from pkn_cli.output.amounts import format_time
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.tables import print_table
+from pkn_protocol.control.visibility import SET_VISIBILITY, VISIBILITY, Visibility, VisibilityRequest
+
+_NETWORKS = "the networks that this computer is in or is visible in, each with its router and id."
+
+
+@click.group("visible", cls=DefaultGroup, default="list")
+def visible() -> None:
+    """Choose the networks in which strangers see you.
+
+    There, any computer with pkn gets your name and your public items, and appears in pkn peers. Everywhere
+    else, and on the internet, only people whom you know or have invited get an answer.
+    """
+
+
+@visible.command("list", prints=_NETWORKS, examples=["pkn visible list"])
+def list_networks(app: App) -> None:
+    """List the networks in which you are visible."""
+    _print_networks(app, app.call_for_result(VISIBILITY))
+
+
+@visible.command("on", prints=_NETWORKS, examples=["pkn visible on", "pkn visible on 10.8.0.0/24"])
+@click.argument("networks", nargs=-1, metavar="[NETWORK]...")
+def turn_on(app: App, networks: tuple[str, ...]) -> None:
+    """Become visible in this network, whenever you are in it.
+
+    If this computer is in several, NETWORK names one by its range or its id.
+    """
+    _print_networks(app, app.call_for_result(SET_VISIBILITY, VisibilityRequest(True, networks)))
+
+
+@visible.command("off", prints=_NETWORKS, examples=["pkn visible off", "pkn visible off 192.168.1.0/24"])
+@click.argument("networks", nargs=-1, metavar="[NETWORK]...")
+def turn_off(app: App, networks: tuple[str, ...]) -> None:
+    """Stop being visible in this network, or in the one with this range or id."""
+    _print_networks(app, app.call_for_result(SET_VISIBILITY, VisibilityRequest(False, networks)))
+
+
+def _print_networks(app: App, visibility: Visibility) -> None:
+    rows = [
+        [
+            network.addresses,
+            "no" if network.chosen is None else f"since {format_time(network.chosen)}",
+            "yes" if network.here else "no",
+            network.router or "-",
+            network.id,
+        ]
+        for network in visibility.networks
+    ]
+    if rows:
+        print_table(["network", "visible", "here", "router", "id"], rows, flexible=1)
+    else:
+        app.note("pkn listens in no local network, and you have chosen none")
+    if visibility.hidden is not None:
+        where = "nowhere" if visibility.hidden else "everywhere, the internet too"
+        app.note(
+            f"by the setting hidden you are visible {where}; "
+            f"to go by this list: {typed('config set hidden automatic')}"
+        )

@@ -1,0 +1,121 @@
+"""The local networks that this machine is in, and how each is told from others with the same addresses."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from hashlib import blake2b
+from ipaddress import ip_address
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.reach.addresses import is_public
+from pkn_protocol.values import value_class
+from pkn_system import system
+from pknd.base import log
+from pknd.network.peers.interfaces import Subnet, is_self_assigned, lies_in, subnets_by_adapter
+
+_DISCARD_PORT = 9
+_ROUTER_WAITS_SECONDS = (0.05, 0.2, 0.5)
+"""The pauses in which a router may answer the system's request for its hardware address."""
+
+
+@value_class
+class LocalNetwork:
+    """A network on one adapter. The first of the `subnets` names it, and any others are its IPv6."""
+
+    subnets: tuple[Subnet, ...]
+    has_link: bool
+    router: str = ""
+    router_hardware: str = ""
+
+    @property
+    def range(self) -> str:
+        return str(self.subnets[0].network)
+
+    @property
+    def id(self) -> str:
+        """A hash of the range and the router's hardware. Without a router, the own address must be the same.
+
+        A prefix of IPv6 needs neither, since other networks do not repeat it.
+        """
+        own = self.subnets[0]
+        mark = self.router_hardware if self.router or own.version == 6 else own.ip
+        return blake2b(f"{self.range} {mark}".encode(), digest_size=6).hexdigest()
+
+    @property
+    def is_recognisable(self) -> bool:
+        return bool(self.router_hardware) or not self.router
+
+    @property
+    def is_public(self) -> bool:
+        return is_public(str(self.subnets[0].ip))
+
+    def has_member(self, host: str) -> bool:
+        """Tell whether a host is in this network. The router is not, since it may pass on the internet."""
+        return host != self.router and lies_in(host, self.subnets)
+
+
+async def read_networks(
+    listen_host: str | None, *, asks_public: bool, waits: bool = True
+) -> list[LocalNetwork]:
+    """List the networks that a listening address covers. In doubt there are none.
+
+    An unknown router is addressed, a public one only with `asks_public`. `waits` gives it time to answer.
+    """
+    own_address = ip_address(listen_host or 0)
+    if own_address.is_loopback:
+        return []
+    try:
+        networks = await asyncio.to_thread(_list_networks)
+        for seconds in _ROUTER_WAITS_SECONDS:
+            if not (_address_unknown_routers(networks, asks_public) and waits):
+                break
+            await asyncio.sleep(seconds)
+            networks = await asyncio.to_thread(_list_networks)
+    except OSError as error:
+        log.event("network.unknown", LogLevel.WARNING, error=str(error))
+        return []
+    return [
+        network
+        for network in networks
+        if own_address.is_unspecified or lies_in(str(own_address), network.subnets)
+    ]
+
+
+def _list_networks() -> list[LocalNetwork]:
+    routers = system.routers()
+    return [
+        network
+        for adapter, subnets in subnets_by_adapter().items()
+        for network in _networks_of(subnets, routers, has_link=system.has_carrier(adapter))
+    ]
+
+
+def _networks_of(
+    subnets: list[Subnet], routers: Mapping[str, str], *, has_link: bool
+) -> Iterator[LocalNetwork]:
+    subnets = [subnet for subnet in subnets if not subnet.ip.is_loopback]
+    ipv6 = [subnet for subnet in subnets if subnet.version == 6]
+    assigned = [subnet for subnet in subnets if subnet.version == 4 and not is_self_assigned(str(subnet.ip))]
+    for subnet in assigned or subnets:
+        router = next((router for router in routers if lies_in(router, [subnet])), "")
+        yield LocalNetwork(
+            (subnet, *ipv6) if assigned else (subnet,), has_link, router, routers.get(router, "")
+        )
+
+
+def _address_unknown_routers(networks: list[LocalNetwork], asks_public: bool) -> bool:
+    """Send an empty datagram to each router whose hardware address the system has yet to ask for."""
+    unknown = [
+        network.router
+        for network in networks
+        if network.has_link and not network.is_recognisable and (asks_public or not network.is_public)
+    ]
+    for router in unknown:
+        # A router that cannot be addressed stays unknown.
+        with suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as probe:
+            probe.setblocking(False)
+            probe.sendto(b"", (router, _DISCARD_PORT))
+    return bool(unknown)
