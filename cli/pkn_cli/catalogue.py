@@ -51,8 +51,8 @@ COMMANDS: dict[str, CommandEntry] = {
         ("merge", "Merge the current versions of an item."),
         ("cut", "Publish a part of an item as an item of your own."),
         ("retract", "Delete your own items and comments."),
-        ("trash", "Put a team's items into the trash, or restore them."),
-        ("erase", "Erase a team's items, versions or words for good."),
+        ("trash", "Put items into the trash, or restore them."),
+        ("erase", "Erase items, versions or words for good."),
     ),
     **_section_entries(
         "Discuss",

@@ -149,7 +149,7 @@ GUESSES = (
     ("signoff", ANY_WORD, "pkn signoff sign {word} signs a page, and pkn signoff list {word} lists who has"),
     ("status", ANY_WORD, "pkn show {word} shows who has an item"),
     ("team", ANY_WORD, "pkn team show TEAM shows a team"),
-    ("trash", ANY_WORD, "pkn trash add {word} puts away a team's page, and pkn retract deletes yours"),
+    ("trash", ANY_WORD, "pkn trash add {word} puts an item into the trash"),
 )
 
 _READING_COMMANDS = ("list", "show", "bookmarks", "doctor", "id", "log", "peers", "people", "tags", "--help")

@@ -121,7 +121,7 @@ def print_trashed_items(app: App, items: list[str], *, is_erased: bool = False) 
     for item in items:
         app.say(f"{item_ref(item)}  put into the trash")
     if items:
-        refs = [item_ref(item) for item in items]
+        refs = [item_ref(item) for item in items] if len(items) <= _MAX_TITLES else ["ITEM"]
         app.note(f"to bring it back: {typed('trash restore {}', refs)}")
         if not is_erased:
             app.note(f"to erase it: {typed('erase {}', refs)}")

@@ -13,11 +13,14 @@ from pkn_protocol.control.items import (
     HISTORY,
     ITEM,
     PUBLISH,
+    RETRACT,
     History,
     HistoryOptions,
     ItemDetail,
     Published,
     PublishRequest,
+    Retracted,
+    RetractOptions,
     ShowOptions,
 )
 from pkn_protocol.control.mailboxes import MAILBOX, USE_MAILBOX, Mailbox, MailboxPlace, MailboxRequest
@@ -35,6 +38,7 @@ from pkn_protocol.control.news import (
 )
 from pkn_protocol.control.people import PEERS, Peers
 from pkn_protocol.control.query import DEFAULT_HITS, QUERY, QueryRequest, QueryResult, Scope
+from pkn_protocol.control.readers import RESTORE, Restored, RestoreRequest
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest, Remark
 from pkn_protocol.control.sign_offs import (
     APPROVE,
@@ -87,6 +91,17 @@ class Client(Caller):
     def history(self, item: str, *, page: int = 0) -> History:
         """List an item's versions, newest first: all, or one `page` of 50."""
         return self.call(HISTORY.of(item), HistoryOptions(page))
+
+    def delete(self, item: str, *, erase: bool = False) -> Retracted:
+        """Delete an item or comment as `pkn retract` does. With `erase`, delete one's own for good."""
+        return self.call(RETRACT.of(item), RetractOptions(archive=not erase, erase=erase))
+
+    def restore(self, item: str, *, confirmed: bool = False, private: bool = False) -> Restored:
+        """Bring an item back from the trash.
+
+        An item that its readers have lost needs `confirmed` to get them again, or else `private`.
+        """
+        return self.call(RESTORE.of(item), RestoreRequest(confirmed=confirmed, private=private))
 
     def comment(
         self, item: str, text: str, *, quote: str | None = None, occurrence: int | None = None

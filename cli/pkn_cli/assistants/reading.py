@@ -18,10 +18,12 @@ from pkn_cli.assistants.replies import (
 )
 from pkn_cli.assistants.text_parts import MAX_TEXT_CHARS, find_section, outline_json, text_part_json
 from pkn_cli.client import JsonObject
+from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import format_date
 from pkn_client.calls import Caller
 from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.assistants import PICTURE, SECTIONS, ReadOptions
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import (
     HISTORY,
     ITEM,
@@ -170,7 +172,10 @@ class ReadingTools:
         options = ShowOptions(
             fetch=permissions.people, hidden=permissions.private, private_items=permissions.private_items
         )
-        return self._client.call(ITEM.of(note), options)
+        item = self._client.call(ITEM.of(note), options)
+        if item.trashed is not None:
+            raise Failure(ErrorCode.NO_SUCH_ITEM, f"{note!r} is in the trash")
+        return item
 
 
 def _is_picture(media_type: str | None) -> bool:
@@ -229,7 +234,7 @@ def _bookmark_note_json(item: ItemDetail, *, has_other_writers: bool) -> JsonObj
 
 
 def _caveats_json(item: ItemDetail) -> JsonObject:
-    """Return the JSON fields that give a text's source, and mark it as disputed, incomplete or trashed."""
+    """Return the JSON fields that give a text's source, and mark it as disputed or incomplete."""
     return present_fields(
         {
             "url": item.url,
@@ -237,7 +242,6 @@ def _caveats_json(item: ItemDetail) -> JsonObject:
             "conflicts": item.conflicts,
             "other_versions": [head for head in item.heads if head not in (item.shown or (item.id,))],
             "awaits_change_by": list(map(name_in_words, item.awaited)),
-            "in_trash": item.trashed is not None,
         }
     )
 

@@ -30,12 +30,17 @@ from pkn_protocol.control.work import RetractRequest
 @click.option("--sections", is_flag=True, help="With --words and --yes: erase in your sections too.")
 @options.yes()
 def erase(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -> None:
-    """Erase a team's items, versions or words for good.
+    """Erase items, versions or words for good.
 
-    An admin erases anybody's item, version (ITEM@3) or comment, for all members. Other members erase only
-    their own work. There is no undo, so the command asks first; without a terminal it needs --yes.
+    Your own item is deleted with all its versions and comments, here and at every honest peer that hears of
+    it. It may be in the trash.
+
+    In a team, an admin erases anybody's item, version (ITEM@3) or comment, for all members. Other members
+    erase only their own work.
+
+    There is no undo, so the command asks first; without a terminal it needs --yes.
 
     --words is for a password or a name that must go. The question shows each hit, also in your sections and
     drafts. --words - reads the words from standard input, which keeps them out of your shell's history.
     """
-    delete_items(app, what, RetractRequest(archive=False, **request_fields), yes=yes)
+    delete_items(app, what, RetractRequest(erase=True, **request_fields), yes=yes)

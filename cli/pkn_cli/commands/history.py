@@ -17,7 +17,15 @@ from pkn_cli.output.references import item_ref, name_of, version_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, terminal_width
-from pkn_protocol.control.items import HISTORY, ITEM, MAX_PAGES, PAGE_LENGTH, HistoryOptions, ShowOptions
+from pkn_protocol.control.items import (
+    HISTORY,
+    ITEM,
+    MAX_PAGES,
+    PAGE_LENGTH,
+    HistoryOptions,
+    ShowOptions,
+    Version,
+)
 from pkn_protocol.control.pages import DROP_HISTORY, PLAN_DROP
 from pkn_protocol.control.references import VERSION_MARK
 
@@ -63,8 +71,10 @@ def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) ->
         ["version", "number", "written", "author", "title", "size", ""],
         [
             [
-                version_ref(version.id, listing.item, current=version.head),
-                f"{VERSION_MARK}{version.number}" if version.number else "",
+                _name_old_version(version)
+                if is_old
+                else version_ref(version.id, listing.item, current=version.head),
+                f"{VERSION_MARK}{version.number}" if version.number and not is_old else "",
                 format_time(version.time),
                 name_of(version)
                 + "".join(
@@ -73,9 +83,10 @@ def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) ->
                 ),
                 title_of(version.title),
                 size(version.size),
-                "current" if version.head else _LABEL_BY_HIDING_REASON.get(version.hidden or "", ""),
+                "before deletion" if is_old else _label(version),
             ]
-            for version in listing.versions
+            for is_old, versions in ((False, listing.versions), (True, listing.before_trash))
+            for version in versions
         ],
         flexible=4,
         shrinkable=(3,),
@@ -89,6 +100,15 @@ def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) ->
         app.note(
             f"{head_count} versions are current; to merge them: {typed('merge {}', item_ref(listing.item))}"
         )
+
+
+def _label(version: Version) -> str:
+    return "current" if version.head else _LABEL_BY_HIDING_REASON.get(version.hidden or "", "")
+
+
+def _name_old_version(version: Version) -> str:
+    """Return the reference of a version from before the trash, which has a mark if it is the first."""
+    return item_ref(version.id) + version.ref.removeprefix(version.id)
 
 
 def _drop_old_versions(app: App, item: str, *, ask: bool) -> None:

@@ -13,7 +13,7 @@ from pkn_protocol.control.work import RetractRequest
 
 @command(
     "retract",
-    prints="the item's reference and how many versions were deleted here; for several items, the totals.",
+    prints="each item's reference, and whether it is in the trash or how many versions were deleted here.",
     examples=[
         "pkn retract h2kq7xmv3a",
         "pkn retract h2kq7xmv3a k5wd3nqz7e --yes",
@@ -26,8 +26,9 @@ from pkn_protocol.control.work import RetractRequest
 def retract(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -> None:
     """Delete your own items and comments.
 
-    An item that you alone wrote is deleted with all its versions, here and at every honest peer that hears of
-    it. There is no undo, so the command asks first; without a terminal it needs --yes.
+    Outside teams, an item goes into your trash for 30 days, and its readers lose it at once. pkn trash
+    restore brings it back, and pkn erase deletes it for good. A comment is deleted for good, and so is a
+    team's item that you alone wrote. The command asks first; without a terminal it needs --yes.
 
     A file or folder stands for all items that came from it, even if it no longer exists. The files themselves
     stay, and later imports leave them out.
@@ -36,6 +37,6 @@ def retract(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -
     their own.
 
     Your page in a team that others wrote on goes into the trash instead. Of another person's page, only your
-    own versions are taken back. See also pkn trash and pkn erase.
+    own versions are taken back.
     """
     delete_items(app, what, RetractRequest(archive=True, **request_fields), yes=yes)

@@ -121,6 +121,11 @@ def detail_lines(
         can_decide=item.decides,
         notes=notes or {},
     )
+    if item.comments_before_trash:
+        yield from ("", dim("From before it was deleted, for you alone:"))
+        yield from _thread_lines(
+            item.comments_before_trash, noun, show_all=show_all, verdicts=(), can_decide=False, notes={}
+        )
     fields = [
         *([] if is_piped() else [readers_field]),
         *_related_fields(item, show_all=show_all, all_links=show_all or all_links),
@@ -204,7 +209,8 @@ def _state_lines(item: ItemDetail) -> Iterator[str]:
         yield from _wrap_to_terminal("moved to other readers" if item.ended == "moved" else "erased for good")
     elif item.trashed is not None:
         trashed_by_text = "" if item.trashed_by is None else f" by {name_of(item.trashed_by)}"
-        yield from _wrap_to_terminal(f"moved to the trash{trashed_by_text}, {ago(item.trashed)}")
+        fate = "; only you can read it, and it is erased after 30 days" if item.in_own_trash else ""
+        yield from _wrap_to_terminal(f"moved to the trash{trashed_by_text}, {ago(item.trashed)}{fate}")
     if item.size and not item.have_payload:
         yield from _wrap_to_terminal(_describe_content_location(item))
 

@@ -21,10 +21,12 @@ from pknd.base.errors import DomainError
 from pknd.storage.store.records.deleting.drops import items_of_dropped
 from pknd.storage.store.records.discussion.remarks import current_remark, find_edited_comment
 from pknd.storage.store.records.items.audience_changes import (
+    current_item_id,
     redirect_notice_of,
     replacement_in_range,
     replacement_or_trashed,
 )
+from pknd.storage.store.records.items.earlier_trash import is_trashed_before_joining
 from pknd.storage.store.records.items.item_names import items_with_stem, items_with_title
 from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.states import current_version, state_of
@@ -74,7 +76,10 @@ def find_item(db: sqlite3.Connection, ref: str) -> StoredRecord:
 
 
 def find_visible_item(db: sqlite3.Connection, ref: str, private_items: PrivateItems) -> StoredRecord:
-    """Find an item as `find_item` does, as if the other private items did not exist."""
+    """Find an item as `find_item` does, as if the other private items did not exist.
+
+    The trash counts as private.
+    """
     if private_items is PrivateItems.ALL:
         return find_item(db, ref)
     if stored := _find_visible(db, ref, private_items):
@@ -92,9 +97,15 @@ def _find_visible(db: sqlite3.Connection, ref: str, private_items: PrivateItems)
     if len(split_version(ref)[0].removeprefix("pkn:").removeprefix(_CID_PREFIX)) >= SHORT_ID_CHARS:
         with suppress(DomainError):
             stored = _find_by_id(db, without_address(ref), follow=True)
-    if stored and stored.record.is_item and visible_rows(db, [stored.rowid], private_items):
+    is_visible = stored and stored.record.is_item and visible_rows(db, [stored.rowid], private_items)
+    if stored and is_visible and not is_in_trash(db, stored):
         return stored
     return _find_by_title(db, ref, private_items=private_items)
+
+
+def is_in_trash(db: sqlite3.Connection, version: StoredRecord) -> bool:
+    """Tell whether a version's item is in the trash, or has moved to an item that is."""
+    return state_of(db, current_item_id(db, version.record.item_id)).is_trashed
 
 
 def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> StoredRecord:
@@ -241,6 +252,13 @@ def describe_title_match(
 
 
 def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredRecord:
+    stored = _find_any_by_id(db, ref, follow=follow)
+    if is_trashed_before_joining(db, stored.record.item_id):
+        raise DomainError(ErrorCode.NO_SUCH_ITEM, "it was deleted before you joined its team", "ask an admin")
+    return stored
+
+
+def _find_any_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredRecord:
     id_prefix, version = split_version(ref)
     number = None if version is None else _parse_version_number(version, ref, id_prefix)
     low, high = id_range(id_prefix)
@@ -402,7 +420,9 @@ def _resolve_item_id(db: sqlite3.Connection, version: StoredRecord) -> StoredRec
 
 def _describe_id_match(db: sqlite3.Connection, cid: Cid) -> Candidate:
     stored = get_record(db, cid)
-    title = getattr(stored.record.body, "title", stored.record.kind) if stored is not None else ""
+    if stored is None or is_trashed_before_joining(db, stored.record.item_id):
+        return Candidate(cid_text(cid), "")
+    title = getattr(stored.record.body, "title", stored.record.kind)
     return Candidate(cid_text(cid), str(title))
 
 

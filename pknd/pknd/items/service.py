@@ -67,7 +67,7 @@ from pknd.items.links.link_cache import LinkCache
 from pknd.items.links.mentions import Mentions, has_mentions
 from pknd.items.links.service import LinkService
 from pknd.items.links.warnings import file_warnings
-from pknd.items.publishing.attachments import is_note_name
+from pknd.items.publishing.attachments import is_note_name, trashed_attachments
 from pknd.items.publishing.consent import current_consent, publishing_consent
 from pknd.items.publishing.drafts import content_warnings, warn_of_unshown
 from pknd.items.publishing.inputs import is_mail
@@ -402,7 +402,7 @@ class Items:
 
         def plan(
             db: sqlite3.Connection,
-        ) -> tuple[StoredRecord, EditRequest, EditPlan | UnsignedRecord | ItemState]:
+        ) -> tuple[StoredRecord, EditRequest, EditPlan | list[UnsignedRecord] | ItemState]:
             only_restores = request == EditRequest(restore=True)
             target = find_record(db, resolve_trashed_id(db, ref) if only_restores else ref)
             state = state_of(db, target.record.item_id)
@@ -416,13 +416,21 @@ class Items:
                 check_not_ended(state)
                 if state.circle is None and state.owner != view.me:
                     raise DomainError(ErrorCode.NOT_YOURS, "only its author can restore it")
-                return target, final_request, draft_placement(db, state, Placement(trash=()))
+                if state.is_withdrawn:
+                    next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
+                    raise DomainError(ErrorCode.WIDENS, "its readers would get it again", next_step)
+                states = (state, *trashed_attachments(db, [state.item]))
+                return (
+                    target,
+                    final_request,
+                    [draft_placement(db, old, Placement(trash=())) for old in states],
+                )
             if final_request.folder is not None and final_request == EditRequest(folder=final_request.folder):
                 check_may_edit(state, view)
                 return (
                     target,
                     final_request,
-                    draft_placement(db, state, Placement(path=checked_folder(final_request.folder))),
+                    [draft_placement(db, state, Placement(path=checked_folder(final_request.folder)))],
                 )
             return (
                 target,
@@ -433,8 +441,8 @@ class Items:
         target, final_request, edit_plan_or_state = await store.read(plan)
         if isinstance(edit_plan_or_state, EditPlan):
             return await self._write_edit(edit_plan_or_state, file, origin, suggestion)
-        if isinstance(edit_plan_or_state, UnsignedRecord):
-            await self._publisher.commit([edit_plan_or_state])
+        if isinstance(edit_plan_or_state, list):
+            await self._publisher.commit(edit_plan_or_state)
             return await self.build_publish_reply(
                 target.record, ("it is out of the trash",) if final_request.restore else ()
             )
@@ -521,7 +529,9 @@ class Items:
     async def retract(
         self, ref: str, *, archive: bool = False, trash: bool = False, others: bool = False
     ) -> Retracted:
-        return await self.deleting.delete_one(ref, RetractOptions(archive, trash, others))
+        """Delete as `pkn erase` does, unless `archive` or `trash` is set; see `RetractOptions`."""
+        options = RetractOptions(archive, trash, others, erase=not (archive or trash))
+        return await self.deleting.delete_one(ref, options)
 
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         return self.deleting.delete_many(request)

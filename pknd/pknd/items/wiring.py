@@ -45,6 +45,7 @@ from pknd.items.service import Items
 from pknd.items.sign_offs.service import SignOffService
 from pknd.items.sources.duplicates import DuplicateItems
 from pknd.items.templates import Templates
+from pknd.items.trash import OwnTrash
 from pknd.network.reach.holders import reach_device
 from pknd.network.wiring import NetworkServices
 from pknd.social.people.identity import Identity
@@ -158,6 +159,14 @@ class ItemServices:
         """Create the services that give items other readers, or find items shared by mistake."""
         env = self._env
         self.audience_changer = AudienceChanger(env, self.publisher, self.service, self.service.deleting)
+        self.own_trash = OwnTrash(
+            env,
+            self._people,
+            self.service,
+            self.collections.folders,
+            self.audience_changer,
+            lambda: bool(self._network.clocks.agreeing_devices()),
+        )
         self.repeated_audience_changes = RepeatedAudienceChanges(env, self.audience_changer)
         self.trusted_notes = TrustedNotes(env, self._people, self.audience_changer)
         self.shared_by_mistake = SharedByMistake(env, self._people)
@@ -188,6 +197,7 @@ class ItemServices:
                 people, partial(missed_notices.run, network.sync.wait_until_caught_up)
             ),
             "kept words": writing_loop(people, partial(erased_work_saver.run, network.sync)),
+            "trash": writing_loop(people, partial(self.own_trash.run, network.caught_up_with_devices)),
             "narrowing": writing_loop(people, self.postponed_narrowing.run),
             "drafts": draft_sweeper.run,
             "shared versions": writing_loop(people, self.live.run),

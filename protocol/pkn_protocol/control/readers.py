@@ -104,6 +104,33 @@ class FolderReadersChanged:
     """The passwords and hidden content that a script has shared."""
 
 
+@dataclass(frozen=True, slots=True)
+class RestoreRequest:
+    """A request to bring an item back from the trash.
+
+    An item that its readers have lost gets them again, which needs `confirmed`. With `private` it comes back
+    for the user alone.
+    """
+
+    dry_run: bool = False
+    confirmed: bool = False
+    private: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Restored:
+    """The result of restoring an item, or of a dry run, which has no `published`.
+
+    `plan` says in sentences who will read the item. It is empty if nobody gets to read it anew.
+    """
+
+    plan: tuple[str, ...] = ()
+    published: Published | None = None
+
+
+RESTORE = Route(
+    "POST /v1/items/{item}/restore", RestoreRequest, Restored, "Bring it back from the trash", slow=True
+)
 FOLDER_READERS = Work(
     "POST /v1/readers/folder", FolderReadersRequest, FolderReadersChanged, "Change a folder's readers"
 )

@@ -379,7 +379,7 @@ class RetractRequest:
     last_import: bool = False
     dry_run: bool = False
     archive: bool = False
-    """See `RetractOptions`, which explains the fields `archive`, `trash` and `others`."""
+    """See `RetractOptions`, which explains the fields `archive`, `trash`, `others` and `erase`."""
     moved: bool = False
     """Whether the retracted items have been replaced by new items.
 
@@ -402,6 +402,7 @@ class RetractRequest:
 
     A page whose hits have changed since that dry run is skipped and reported.
     """
+    erase: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -432,7 +433,7 @@ class RetractedItem:
     versions: int
     retraction: str = ""
     archived: bool = False
-    """Whether the item went into its circle's trash. `retraction` is then the record that trashed it."""
+    """Whether the item went into the trash. `retraction` is then the record that trashed it."""
     act: str = RETRACTED
     """What was done to the item: `retracted`, `trashed`, `taken-back`, `erased` or `cleaned`.
 
@@ -449,8 +450,8 @@ class RetractedItem:
 class AttachmentOutcome:
     """The fate of a picture or file of a retracted note.
 
-    `outcome` is `retracted`, `narrowed` (given fewer readers) or `kept`. `note` explains the outcome and its
-    reason to the user.
+    `outcome` is `retracted`, `trashed`, `narrowed` (given fewer readers) or `kept`. `note` explains the
+    outcome and its reason to the user.
     """
 
     id: str

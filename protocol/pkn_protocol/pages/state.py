@@ -35,6 +35,10 @@ class TrashSetting(NamedTuple):
     author: AuthorId | None = None
     heads: tuple[Cid, ...] = ()
     """The item's newest versions as the author saw them when trashing it. Empty for a restore."""
+    is_own: bool = False
+    """Whether this is the owner's own trash, which nobody else reads, and which expires."""
+    is_along: bool = False
+    """Whether the item is there only as a part of another one, as an attachment is."""
 
 
 class TextMerge(NamedTuple):
@@ -129,6 +133,18 @@ class ItemState(NamedTuple):
         Any edit that the trashing person had not seen restores the item, even a concurrent edit.
         """
         return bool(self.heads) and (self.ended is not None or set(self.heads) <= set(self.trash.heads))
+
+    @property
+    def is_in_own_trash(self) -> bool:
+        return self.trash.is_own and self.is_trashed
+
+    @property
+    def is_withdrawn(self) -> bool:
+        """Whether the item's readers have deleted it for good, and only its owner's devices keep it.
+
+        It is in her trash, or it holds the history of the copy that has come back from there.
+        """
+        return self.trash.is_own and self.audience != "private"
 
     @property
     def main_head(self) -> Cid | None:

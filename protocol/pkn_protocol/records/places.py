@@ -39,6 +39,10 @@ class Placement:
     It is set only if the item was moved or trashed together with that folder.
     """
     batch: bytes | None = None
+    is_restorable: bool = False
+    """Whether the record puts the item into its owner's own trash. A retraction may have this field too."""
+    is_along: bool = False
+    """Whether the item is there only as a part of another one, as an attachment is."""
 
 
 def read_placement(record: Record) -> Placement:
@@ -55,6 +59,8 @@ def read_placement(record: Record) -> Placement:
         "" if clears_title else fields.added("title", Fields.text, limits.TITLE_BYTES),
         below if type(below) is int and 0 <= below <= MAX_FOLDER_DEPTH else None,
         batch_of(record),
+        record.extra.get("restorable") is True,
+        record.extra.get("along") is True,
     )
 
 
@@ -69,5 +75,7 @@ def placement_fields(placement: Placement) -> dict[str, Value]:
         "title": placement.title,
         "below": placement.below,
         BATCH_FIELD: placement.batch,
+        "restorable": placement.is_restorable or None,
+        "along": placement.is_along or None,
     }
     return {name: value for name, value in fields.items() if value is not None}

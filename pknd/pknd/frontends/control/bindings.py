@@ -195,7 +195,7 @@ def _bind_item_routes(router: Router, services: Services) -> None:
             return detail
         comments = (replace(comment, text=without_comments(comment.text)) for comment in detail.comments)
         visible_comments = await asyncio.to_thread(lambda: tuple(comments)) if detail.comments else ()
-        return replace(detail, comments=visible_comments, hidden_comments=())
+        return replace(detail, comments=visible_comments, hidden_comments=(), comments_before_trash=())
 
     async def send_payload(request: web.Request) -> web.StreamResponse:
         ref, wait_options = await read_arguments(items.PAYLOAD, request)
@@ -219,9 +219,7 @@ def _bind_item_routes(router: Router, services: Services) -> None:
         return replace(written, undelivered=await services.network.deliveries.status_of_record(written.id))
 
     async def retract(ref: str, request: items.RetractOptions) -> items.Retracted:
-        result = await services.items.service.retract(
-            ref, archive=request.archive, trash=request.trash, others=request.others
-        )
+        result = await services.items.service.deleting.delete_one(ref, request)
         return await services.network.readership.add_holders(result)
 
     async def retract_all(
@@ -252,6 +250,7 @@ def _bind_item_routes(router: Router, services: Services) -> None:
     router.bind_untyped(pages.MERGE, merge, shielded=True)
     bind(comments.DECLINE, services.items.editing.decline)
     bind(readers.CHANGE_READERS, services.items.audience_changer.change)
+    bind(readers.RESTORE, services.items.own_trash.restore)
     bind(pages.CUT, lambda ref, request: with_undelivered(services.items.editing.cut(ref, request)))
     bind(
         shelf.FROM_TEMPLATE,

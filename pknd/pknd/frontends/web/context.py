@@ -472,7 +472,7 @@ class WebContext:
         A note that was sent as an answer has no such forms, because it is discussed in the question's thread.
         """
         is_sent_note = item.origin is not None and not item.origin.kept
-        return not (item.moved_to or is_sent_note or item.audience in self.left_teams())
+        return not (item.moved_to or item.in_own_trash or is_sent_note or item.audience in self.left_teams())
 
     def has_only_teams(self) -> bool:
         """Tell whether the user has a team and no friends. Views then collapse their parts about friends."""

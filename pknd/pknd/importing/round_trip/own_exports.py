@@ -221,7 +221,7 @@ class OwnExports:
         merged = find_merged_versions(entry, versions)
         if _is_stored_edit(read.parsed, () if base is None else (base.id, *merged), versions):
             return ListedFile(ExportMatch(Source(read.file, state.item, state.heads[0])), audience)
-        if state.is_trashed and not self._again:
+        if state.is_in_own_trash or (state.is_trashed and not self._again):
             return ListedFile(ExportMatch(skip_reason=_TRASHED_REASON))
         if base is None and not self._again:
             reason = ERASED_NOTICE if state.max_level else _NO_BASE_VERSION_REASON

@@ -22,7 +22,7 @@ from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.base.errors import DomainError
 from pknd.items.contents.previews import Media
 from pknd.items.links.link_cache import LinkCache
-from pknd.items.references import exact_ref, find_visible_item, parse_item_id
+from pknd.items.references import exact_ref, find_visible_item, is_in_trash, parse_item_id
 from pknd.items.service import Items
 from pknd.items.versions.writers import find_other_writers
 from pknd.social.trust.view import CurrentView
@@ -45,7 +45,14 @@ class AssistantReader:
 
     async def find(self, ref: str, private_items: PrivateItems) -> StoredRecord:
         """Find the version that `ref` means among the visible items. Raises DomainError."""
-        return await self._store.read(lambda db: find_visible_item(db, ref, private_items))
+
+        def find(db: sqlite3.Connection) -> StoredRecord:
+            version = find_visible_item(db, ref, private_items)
+            if is_in_trash(db, version):
+                raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{ref!r} is in the trash")
+            return version
+
+        return await self._store.read(find)
 
     async def resolve(self, ref: str, private_items: PrivateItems) -> str:
         """Return a reference that leads other services to the visible item which `ref` means."""

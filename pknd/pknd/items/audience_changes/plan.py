@@ -124,7 +124,9 @@ class AudienceChangePlan:
     preconditions: tuple[Precondition, ...] = ()
 
 
-def find_changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> StoredRecord:
+def find_changeable_item(
+    db: sqlite3.Connection, ref: str, people: PeopleView, *, from_trash: bool = False
+) -> StoredRecord:
     """Find the current version of an item. Raise DomainError unless the user may change its audience."""
     if split_version(ref)[1] is not None:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")
@@ -137,6 +139,10 @@ def find_changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -
         raise DomainError(ErrorCode.NOT_YOURS, "only its first author can change who reads it", hint)
     if is_feed_entry(db, version):
         raise DomainError(ErrorCode.NOT_YOURS, "this text is from a feed", "share its address instead")
+    if from_trash:
+        if not (state.is_withdrawn and state.heads):
+            raise DomainError(ErrorCode.CONFLICT, "it is not in the trash")
+        return version
     if state.is_trashed:
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
     if not version.head:
@@ -174,7 +180,9 @@ def plan_audience_change(
         raise DomainError(
             ErrorCode.CONFLICT, "its newest text has not arrived", "try again when its writer is connected"
         )
-    if len(state.heads) > 1 and (merged is None or merged.conflicts or len(merged.ids) < len(state.heads)):
+    is_merged = merged is not None and not merged.conflicts and len(merged.ids) >= len(state.heads)
+    # Nobody can merge in the trash. The copy gets the text as it is shown, and the history keeps the rest.
+    if len(state.heads) > 1 and not (is_merged or state.is_withdrawn):
         next_step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item_id)})
         raise DomainError(ErrorCode.CONFLICT, "it has several current versions", next_step)
     if is_audience_wider:
@@ -369,15 +377,16 @@ def _decide_fate_of_original(
     db: sqlite3.Connection, version: StoredRecord, new_audience: str, people: PeopleView
 ) -> OriginalFate:
     old_audience = version.record.audience or PUBLIC
+    state = state_of(db, version.record.item_id)
+    if state.is_in_own_trash and state.trash.is_along:
+        return OriginalFate.RETRACTED
+    if state.is_withdrawn:
+        return OriginalFate.NOTICE  # It has no readers to lose, and keeps the history.
     if name_in(old_audience) is not None and old_audience not in people.circles:
         return OriginalFate.STAYS
     if not loses_readers(old_audience, new_audience, people):
         return OriginalFate.NOTICE
-    return (
-        OriginalFate.STAYS
-        if has_other_authors(db, people, state_of(db, version.record.item_id))
-        else OriginalFate.RETRACTED
-    )
+    return OriginalFate.STAYS if has_other_authors(db, people, state) else OriginalFate.RETRACTED
 
 
 def _list_retracted_ids(
@@ -408,9 +417,10 @@ def _plan_attachments(
         is_embedded = attachment.item.payload is not None and attachment.item.payload.type.startswith(
             _EMBEDDED_TYPE_PREFIXES
         )
+        is_in_trash = not attachment.stored.head
         if (
             attachment.stored.record.item_id not in linked
-            or attachment.audience == new_audience
+            or (attachment.audience == new_audience and not is_in_trash)
             or (attachment.is_standalone and not is_embedded)
         ):
             continue
@@ -418,7 +428,7 @@ def _plan_attachments(
         is_needed_elsewhere = attachment.new_audience is not None and (
             attachment.is_standalone or attachment.audience != PRIVATE
         )
-        stays = note.fate is OriginalFate.STAYS or is_needed_elsewhere
+        stays = (note.fate is OriginalFate.STAYS or is_needed_elsewhere) and not is_in_trash
         if not stays or widens_audience(attachment.audience, new_audience, people):
             fate = (
                 OriginalFate.STAYS

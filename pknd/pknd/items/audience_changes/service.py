@@ -12,7 +12,7 @@ from functools import partial
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
-from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
+from pkn_protocol.control.readers import ReadersChanged, ReadersRequest, Restored, RestoreRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
@@ -42,6 +42,7 @@ from pknd.items.audience_changes.wording import (
     describe_folder_move,
     describe_history,
     describe_item_change,
+    describe_restoration,
     summarise_change,
 )
 from pknd.items.contents.findings import (
@@ -71,6 +72,7 @@ from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.versions.shown_text import fetch_for_display
 from pknd.items.versions.successors import find_replaced_ids, warn_of_concurrent_versions
 from pknd.social.trust.audiences import check_widening, describe_audience, widens_audience
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
@@ -122,6 +124,25 @@ class AudienceChanger:
 
         async with self._change_lock:
             await retry_on_conflict(change)
+
+    async def restore(self, item: Cid, audience: str, request: RestoreRequest) -> Restored:
+        """Bring back an item that its readers have lost. They refuse its id for good, so they get a copy."""
+        people = self._publisher.people
+
+        async def restore() -> Restored:
+            plan, parsed = await self._prepare_plan(cid_text(item), ReadersRequest(audience), from_trash=True)
+            lines = await self._env.store.read(
+                lambda db: tuple(describe_restoration(db, plan, people, self._env.now()))
+            )
+            if request.dry_run:
+                return Restored(lines)
+            title = repr(require_item_body(plan.item.version).title)
+            check_widening(people, title, PRIVATE, plan.audience, confirmed=request.confirmed)
+            await asyncio.to_thread(self._check_contents, plan, parsed)
+            return Restored(lines, await self._publish_plan(plan, parsed))
+
+        async with self._change_lock:
+            return await retry_on_conflict(restore)
 
     async def _change_item(self, ref: str, request: ReadersRequest, scopes: set[object]) -> ReadersChanged:
         store = self._env.store
@@ -241,14 +262,13 @@ class AudienceChanger:
         return self._env.store.read_blocking(lambda db: is_copy_current(db, base, content, files.values()))
 
     async def _prepare_plan(
-        self, ref: str, request: ReadersRequest, folder: FolderMove | None = None
+        self, ref: str, request: ReadersRequest, folder: FolderMove | None = None, *, from_trash: bool = False
     ) -> tuple[AudienceChangePlan, ParsedContent]:
         """Plan one item's audience change, and download the content to copy."""
         store = self._env.store
         people = self._publisher.people
-        head, state = await store.read(
-            lambda db: (found := find_changeable_item(db, ref, people), state_of(db, found.record.item_id))
-        )
+        find = partial(find_changeable_item, ref=ref, people=people, from_trash=from_trash)
+        head, state = await store.read(lambda db: (found := find(db), state_of(db, found.record.item_id)))
         await self._require_content(head)
         await fetch_for_display(store, self._items.contents, cid_text(head.record.item_id), _FETCH_SECONDS)
         parsed = await asyncio.to_thread(load_content, store, head, people)

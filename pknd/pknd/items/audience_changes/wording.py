@@ -49,6 +49,7 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.sources.source_files import is_published_from_file
 
 _MAX_LISTED_NAMES = 10
+_PUBLIC_WARNING = "it is public: strangers who use pkn can read it and keep a copy, not only people you know"
 _SHORT_ID_CHARS = 10
 
 
@@ -60,7 +61,7 @@ def describe_item_change(
     old_readers = describe_audience(people, item.audience)
     title = _format_titles([item.version])
     is_copy = item.fate is OriginalFate.STAYS
-    new_readers = _audience_with_members(people, plan.audience)
+    new_readers = audience_with_members(people, plan.audience)
     if item.page is not None and is_copy:
         yield f"{title} stays with {old_readers}, and a page that is made from it is for {new_readers}"
     elif is_copy:
@@ -69,7 +70,7 @@ def describe_item_change(
     else:
         yield f"{title} will be for {new_readers}, and links to it keep working"
     if plan.audience == PUBLIC:
-        yield "it is public: strangers who use pkn can read it and keep a copy, not only people you know"
+        yield _PUBLIC_WARNING
         if item.audience in people.circles and not is_copy:
             yield f"it leaves the pages of {old_readers}"
     if plan.kind is Kind.PAGE and lets_readers_edit(plan.audience, people):
@@ -115,6 +116,20 @@ def describe_item_change(
                 yield "copy those edits into the file: its next change is not merged with them"
 
 
+def describe_restoration(
+    db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int
+) -> Iterator[str]:
+    """Yield the sentences that say who will read an item from the user's trash. None are for herself."""
+    if plan.audience == PRIVATE:
+        return
+    yield f"{_format_titles([plan.item.version])} will be for {audience_with_members(people, plan.audience)}"
+    if plan.audience == PUBLIC:
+        yield _PUBLIC_WARNING
+    yield from _describe_attachments(db, plan, people)
+    if history_text := describe_history(db, [plan.item.id], now):
+        yield f"{history_text} will come back for you alone"
+
+
 def describe_folder_move(
     db: sqlite3.Connection,
     folder: FolderMove,
@@ -125,7 +140,7 @@ def describe_folder_move(
 ) -> Iterator[str]:
     """Yield the sentences that tell the user what moving or copying a folder to another circle will do."""
     old_readers = describe_audience(people, folder.source)
-    new_readers = _audience_with_members(people, folder.target)
+    new_readers = audience_with_members(people, folder.target)
     new_items = [plan.item for plan in plans if plan.base is None]
     kinds = [
         replaced.version.record.kind for replaced in new_items if not is_blank_front_page(db, replaced.id)
@@ -197,7 +212,7 @@ def _describe_updates(
     `up_to_date_count` is the number of copies that need no update.
     """
     if updates := [(plan.item, plan.base.record.id) for plan in plans if plan.base]:
-        new_readers = _audience_with_members(people, folder.target)
+        new_readers = audience_with_members(people, folder.target)
         titles = _format_titles(replaced.version for replaced, _ in updates)
         yield (
             f"this updates the copies that {new_readers} has of "
@@ -317,7 +332,7 @@ def _describe_erasure(
         for plan in erasing_plans
         for record in plan_item_erasure(db, state_of(db, plan.item.id)).dropped
     ]
-    circle_label = _audience_with_members(people, circle)
+    circle_label = audience_with_members(people, circle)
     yield f"this erases {titles} for good, for all of {circle_label}: {describe_losses(db, records, people)}"
     if incomplete := [plan.item.version for plan in erasing_plans if has_missing_versions(db, plan.item.id)]:
         yield f"this computer lacks earlier versions of {_format_titles(incomplete)}; {NOT_ERASED_WARNING}"
@@ -371,7 +386,7 @@ def _describe_suggestions(
         )
 
 
-def _audience_with_members(people: PeopleView, audience: str) -> str:
+def audience_with_members(people: PeopleView, audience: str) -> str:
     name = describe_audience(people, audience)
     members = _format_names(people, people.readers(audience))
     return name if members in ("", name) or people.reader_set(audience) else f"{name} ({members})"

@@ -45,7 +45,7 @@ from pknd.items.links.companion_files import companions_left_behind, is_transcri
 from pknd.items.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.items.publishing.preconditions import no_new_links, same_heads
 from pknd.items.publishing.publisher import Publisher
-from pknd.items.references import check_exact_title, exact_ref, find_record
+from pknd.items.references import check_exact_title, exact_ref, find_record, resolve_trashed_title
 from pknd.items.remarks.note_warnings import (
     warn_of_note_copies,
 )
@@ -55,6 +55,8 @@ from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.peer_releases import warn_unheard_deletion
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.item_names import items_with_title
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
 
@@ -125,7 +127,7 @@ class DeletionPlanner:
             annexes = list[FilePlan]()
             if not request.moved:
                 erased_items = [plan.state.item for plan in plans if plan.erases_whole_item]
-                retracted_items = [retraction.item for retraction in retractions]
+                retracted_items = [retraction.item for retraction in retractions if not retraction.trash]
                 annexes = self.plan_annexes(db, retracted_items, erases_others=erases_others)
                 files += self.plan_annexes(db, erased_items, erases_others=erases_others) + annexes
             plans += [plan for _, plan in files if isinstance(plan, Erasure)]
@@ -175,9 +177,7 @@ class DeletionPlanner:
             deletions[ref] = ErasureTarget(ref, title, plan, partial(plan_whole, stored=stored))
 
         for ref in request.items:
-            check_exact_title(db, ref)
-            # There is no undo, so an old id means the old item.
-            stored = find_record(db, ref, follow=False)
+            stored = _find_target(db, ref, erases=request.erase or request.others)
             state = state_of(db, stored.record.item_id)
             is_old = stored.record.item is not None and state.heads and not state.is_current(stored.record.id)
             is_single_version = (is_old and is_admin(state, view)) or (
@@ -281,6 +281,18 @@ class DeletionPlanner:
                 reason = "an admin can erase it" if state.circle else "it is your private copy"
                 file_plans.append((make_outcome("kept", f"stays; {reason}"), None))
         return file_plans
+
+
+def _find_target(db: sqlite3.Connection, ref: str, *, erases: bool) -> StoredRecord:
+    check_exact_title(db, ref)
+    if erases and not items_with_title(db, ref):
+        ref = resolve_trashed_title(db, ref) if items_with_title(db, ref, trashed=True) else ref
+    # There may be no undo, so an old id means the old item, unless the trash has made it an old one.
+    stored = find_record(db, ref, follow=False)
+    state = state_of(db, stored.record.item_id)
+    if stored.record.is_item and state.is_withdrawn and not state.heads:
+        return current_version(db, current_item_id(db, state.item)) or stored
+    return stored
 
 
 def _targets_of(search: WordSearch) -> list[ErasureTarget]:

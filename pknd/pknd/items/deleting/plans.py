@@ -18,6 +18,7 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import ABOUT_KINDS, ENDED_ERASED, Comment, Record
+from pkn_protocol.records.referrals import is_enclosure, referral_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.markdown import capture_markdown
@@ -32,6 +33,7 @@ from pknd.items.deleting.losses import (
 )
 from pknd.items.editing.edit import apply_edit
 from pknd.items.editing.plan import plan_edit
+from pknd.items.publishing.bookmarks import is_feed_entry
 from pknd.items.publishing.preconditions import Precondition, same_remarks
 from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.version_drafts import UnsignedVersion
@@ -50,6 +52,7 @@ from pknd.storage.store.records.items.states import state_of, state_records_of
 from pknd.storage.store.records.items.version_list import distinct_versions
 from pknd.storage.store.records.items.versions import level_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.settings import OWNER
 from pknd.storage.store.store import Store
 
 NOT_ERASED_WARNING = (
@@ -168,6 +171,19 @@ def has_other_authors(db: sqlite3.Connection, view: PeopleView, state: ItemState
     )
 
 
+def has_own_trash(db: sqlite3.Connection, stored: StoredRecord) -> bool:
+    """Tell whether the user's own trash takes the item of a version.
+
+    It takes no copies that pkn has made: feed entries, passed-on questions and the notes sent with answers.
+    """
+    record = stored.record
+    state = state_of(db, record.item_id)
+    is_own_item = (
+        record.is_item and bool(state.heads) and (state.circle, state.owner) == (None, OWNER.get(db))
+    )
+    return is_own_item and not (is_feed_entry(db, stored) or is_enclosure(record) or referral_in(record))
+
+
 def has_missing_versions(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item has versions that this machine neither holds nor knows to be erased."""
     stored_versions = [stored.record for stored in state_records_of(db, item) if stored.record.is_item]
@@ -202,7 +218,7 @@ def plan_deletion(
     check_writer(view, state.circle)
     if not erases_others_work:
         check_not_ended(state)
-    if mode is DeletionMode.TRASH:
+    if mode is DeletionMode.TRASH and not has_own_trash(db, target):
         return _plan_trash(state, view)
     if not in_circle or (is_own(state, view.me) and not has_other_authors(db, view, state)):
         if not protected_versions(db, state, view):
@@ -333,7 +349,9 @@ def _circle_versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:
 def _plan_trash(state: ItemState, view: PeopleView) -> Erasure:
     if state.circle not in view.circles:
         raise DomainError(
-            ErrorCode.CONFLICT, "only the pages and files of your teams have a trash", "delete it for good"
+            ErrorCode.CONFLICT,
+            "only what you or your teams wrote has a trash",
+            "delete it for good",
         )
     if not may_edit(state, view):
         raise DomainError(

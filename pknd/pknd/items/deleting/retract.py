@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -23,9 +23,11 @@ from pkn_protocol.control.work import (
 )
 from pkn_protocol.pages.rules import MOVED_FIELD
 from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.batches import BATCH_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ENDED_MOVED, Comment, Item
+from pkn_protocol.records.places import Placement, placement_fields
 from pkn_protocol.records.referrals import forbidding_fields, original_of
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
@@ -36,8 +38,9 @@ from pknd.items.deleting.annexes import annex_drafts
 from pknd.items.deleting.kept_history import history_drafts
 from pknd.items.deleting.losses import all_remarks, count_losses, protected_versions
 from pknd.items.deleting.narrowing import AttachmentNarrower
-from pknd.items.deleting.plans import has_other_authors
+from pknd.items.deleting.plans import DeletionOutcome, has_other_authors, has_own_trash
 from pknd.items.editing.copies import draft_restoration
+from pknd.items.editing.placing import draft_placement
 from pknd.items.publishing.attachments import AttachmentPlan, plan_attachments
 from pknd.items.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.items.publishing.publisher import Publisher
@@ -77,6 +80,11 @@ from pknd.storage.store.sources.source_files import (
 
 _BATCH_SIZE = 32
 """Number of items that one transaction retracts, with their attachments."""
+TRASH_DAYS = 30
+"""Time for which the user's own trash keeps an item."""
+FROM_TRASH_FIELD = "trashed"
+"""The field of a retraction that erases an item from the user's own trash."""
+_ALONG = Placement(is_restorable=True, is_along=True)
 
 
 @value_class
@@ -89,6 +97,8 @@ class RetractionTarget:
     versions: int
     losses: Losses
     preconditions: tuple[Precondition, ...] = ()
+    trash: Placement | None = None
+    """How the item goes into the user's own trash. None if it is deleted for good."""
 
 
 @value_class
@@ -130,6 +140,10 @@ class Retractor:
             if is_single
             else await self._env.store.read(partial(_find_audience_changes_to_undo, request=request))
         )
+        # The originals come back, so nothing is lost with these copies.
+        targets = [
+            replace(target, trash=None) if target.item in items_to_restore else target for target in targets
+        ]
         pre_move_targets = (
             []
             if request.moved
@@ -143,7 +157,7 @@ class Retractor:
         former_members = await self._list_former_readers(targets)
         trusted_people_count = len(self._people.view.trusted)
         if request.dry_run:
-            results = (self._describe_target(target) for target in targets)
+            results = (self._describe_target(target) for target in targets if target.trash != _ALONG)
             yield RetractSummary(
                 tuple(results),
                 trusted_people_count,
@@ -185,7 +199,8 @@ class Retractor:
                 for attachment in batch_attachments
             ]
             yield Progress(len(retracted_items), len(targets), retracted_items[-1].title)
-        retracted_items = retracted_items[len(pre_move_targets) :] + retracted_items[: len(pre_move_targets)]
+        erased_originals = [old for old in retracted_items[: len(pre_move_targets)] if not old.archived]
+        retracted_items = retracted_items[len(pre_move_targets) :] + erased_originals
         if retracted_items:
             await self._env.store.erase_traces()
         yield RetractSummary(
@@ -203,14 +218,21 @@ class Retractor:
         # An item leaves such a copy behind when it gets other readers.
         view = self._people.view
         target_items = {target.item for target in targets}
-        return await self._env.store.read(
-            lambda db: [
-                _plan_retraction(db, move_notice)
-                for target in targets
-                for move_notice in earlier_notices(db, target.item)
-                if move_notice.record.item_id not in target_items and may_delete_alone(db, view, move_notice)
-            ]
-        )
+
+        def find(db: sqlite3.Connection) -> Iterator[RetractionTarget]:
+            for target in targets:
+                for notice in earlier_notices(db, target.item):
+                    if notice.record.item_id in target_items or not may_delete_alone(db, view, notice):
+                        continue
+                    if target.trash is None or name_in(notice.record.audience or ""):
+                        yield _plan_retraction(db, notice)
+                    elif (
+                        notice.record.audience != PRIVATE
+                        and not state_of(db, notice.record.item_id).is_withdrawn
+                    ):
+                        yield replace(_plan_retraction(db, notice), trash=_ALONG)
+
+        return await self._env.store.read(lambda db: list(find(db)))
 
     async def _save_history_privately(self, item: Cid) -> None:
         """Save a moved item's history, comments and signatures privately, before it is retracted."""
@@ -254,8 +276,9 @@ class Retractor:
 
     async def _plan_attachments(self, targets: Sequence[RetractionTarget]) -> list[AttachmentPlan]:
         items = [target.item for target in targets]
+        trashed = {target.item for target in targets if target.trash}
         view = self._people.view
-        return await self._env.store.read(lambda db: plan_attachments(db, items, view))
+        return await self._env.store.read(lambda db: plan_attachments(db, items, view, trashed=trashed))
 
     async def withdraw_attachment(
         self, attachment: AttachmentPlan, in_transaction: TransactionStep | None = None
@@ -292,11 +315,15 @@ class Retractor:
         """Draft an attachment's retraction, unless it keeps its readers. `narrower` gets its copy."""
         if attachment.new_audience == attachment.audience:
             return []
+        item = attachment.stored.record.item_id
+        is_needed = attachment.to_trash or attachment.new_audience is not None
+        if is_needed and await self._env.store.read(lambda db: state_of(db, item).is_in_own_trash):
+            return []
         if attachment.new_audience is not None:
             await asyncio.to_thread(narrower.add, attachment, attachment.new_audience)
-        item = attachment.stored.record.item_id
+        trash = _ALONG if attachment.to_trash and name_in(attachment.audience) is None else None
         retraction = await self._env.store.read(
-            partial(self.draft_retraction, item=item, audience=attachment.audience)
+            partial(self._draft_deletion, item=item, audience=attachment.audience, trash=trash)
         )
         return [replace(retraction, preconditions=attachment.preconditions)]
 
@@ -304,6 +331,8 @@ class Retractor:
         make_outcome = partial(
             AttachmentOutcome, cid_text(attachment.stored.record.item_id), attachment.item.title
         )
+        if attachment.to_trash and name_in(attachment.audience) is None:
+            return make_outcome(DeletionOutcome.TRASHED.value, "goes into the trash with its note")
         if attachment.new_audience is None:
             return make_outcome("retracted", "is deleted with its note")
         readers = describe_audience(self._people.view, attachment.new_audience)
@@ -351,12 +380,41 @@ class Retractor:
             extra |= _build_moved_out_fields(db, item)
         if moved and (new_audience == PRIVATE or is_private_now(db, item)):
             extra[MOVED_FIELD] = True
-        precondition = same_heads(state_of(db, item))
+        state = state_of(db, item)
+        if state.is_withdrawn or state.is_in_own_trash:
+            # Its readers were told when it went into the trash.
+            audience = PRIVATE
+            extra[FROM_TRASH_FIELD] = True
+        precondition = same_heads(state)
         draft = retraction_draft(
             audience, item, precondition, extra=extra, in_transaction=self.prepare_fingerprints(db, item)
         )
         # A computer whose clock is ahead would otherwise keep a comment that the user meant to delete.
         return replace(draft, after=last_remark_time(db, item, self._env.keys.author))
+
+    def _draft_deletion(
+        self,
+        db: sqlite3.Connection,
+        item: Cid,
+        audience: str | None,
+        trash: Placement | None,
+        *,
+        moved: bool = False,
+    ) -> UnsignedRecord:
+        """Draft the record that puts an item into the user's own trash, or else its retraction."""
+        retraction = self.draft_retraction(db, item, audience, moved=moved)
+        if trash is None:
+            return retraction
+        if audience != PRIVATE:
+            return replace(retraction, extra={**(retraction.extra or {}), **placement_fields(trash)})
+        # Nobody has to lose it, so it keeps its id. Outside teams, a trash record counts only with a batch.
+        state = state_of(db, item)
+        trash = replace(trash, trash=state.heads, batch=trash.batch or self._env.random_bytes(BATCH_BYTES))
+        return replace(
+            draft_placement(db, state, trash),
+            preconditions=retraction.preconditions,
+            in_transaction=retraction.in_transaction,
+        )
 
     async def _retract_batch(
         self,
@@ -367,7 +425,8 @@ class Retractor:
     ) -> list[RetractedItem]:
         drafts = await self._env.store.read(
             lambda db: [
-                self.draft_retraction(db, target.item, target.audience, moved=moved) for target in batch
+                self._draft_deletion(db, target.item, target.audience, target.trash, moved=moved)
+                for target in batch
             ]
         )
         stored = await self._publisher.commit(
@@ -384,6 +443,17 @@ class Retractor:
 
     def _describe_target(self, target: RetractionTarget) -> RetractedItem:
         readers = audience_label(self._people.view, target.audience or PUBLIC)
+        if target.trash:
+            loss = "" if target.audience == PRIVATE else "its readers lose it at once; "
+            return RetractedItem(
+                cid_text(target.item),
+                target.title,
+                readers,
+                0,
+                archived=True,
+                act=DeletionOutcome.TRASHED.value,
+                notes=(f"{loss}you can restore it from your trash for {TRASH_DAYS} days",),
+            )
         losses = target.losses
         has_remarks = losses.versions and losses != Losses(losses.versions)
         notes = (f"deletes {losses.words()}, for all readers",) if has_remarks else ()
@@ -405,8 +475,9 @@ class Retractor:
             # An import may have continued other people's items.
             elif request.items or _newest_own_version(db, stored.record.item_id, me):
                 own_records[stored.record.item_id] = _require_own_version(db, stored, self._people.view)
+        is_final = request.erase or request.others or request.moved
         targets = [
-            _plan_retraction(db, own_record)
+            replace(_plan_retraction(db, own_record), trash=None if is_final else _plan_trash(db, own_record))
             for own_record in sorted(own_records.values(), key=lambda own_record: -own_record.record.time)
         ]
         if request.moved:  # A private note is to keep all comments.
@@ -415,6 +486,18 @@ class Retractor:
                 for target in targets
             ]
         return targets
+
+
+def _plan_trash(db: sqlite3.Connection, stored: StoredRecord) -> Placement | None:
+    if not has_own_trash(db, stored):
+        return None
+    state = state_of(db, stored.record.item_id)
+    if state.is_in_own_trash:
+        next_step = NextStep(Step.ERASE_ITEM, {"item": cid_text(state.item)})
+        raise DomainError(
+            ErrorCode.RETRACTED, f"{state.text_merge.title!r} is in the trash already", next_step
+        )
+    return Placement(is_restorable=True)
 
 
 def _find_original_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> Cid | None:

@@ -1,6 +1,7 @@
 """Deletion of items, versions and remarks.
 
-The user's own work is retracted. In a circle, work can also go to the trash or be erased for all members.
+Outside circles, the user's own items go into her trash, and her other work is retracted. In a circle, work
+can also go to its trash or be erased for all members.
 """
 
 from __future__ import annotations
@@ -61,7 +62,9 @@ class DeletionService:
 
     async def delete_one(self, ref: str, options: RetractOptions) -> Retracted:
         """Delete one item, version or remark."""
-        request = RetractRequest((ref,), archive=options.archive, trash=options.trash, others=options.others)
+        request = RetractRequest(
+            (ref,), archive=options.archive, trash=options.trash, others=options.others, erase=options.erase
+        )
         [summary] = [
             event
             async for event in self.delete_many(request, is_single=True)

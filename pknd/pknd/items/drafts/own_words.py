@@ -11,8 +11,10 @@ from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
+from pkn_protocol.records.referrals import is_automatic
 from pknd.base import log
 from pknd.items.deleting.kept_drafts import draft_typing_copy
+from pknd.items.deleting.retract import FROM_TRASH_FIELD
 from pknd.items.deleting.typed_text import recover_typed_text
 from pknd.items.live.page import Page, remaining_text
 from pknd.items.live.point import read_live_state
@@ -72,7 +74,7 @@ def _find_deletion(
     """Look up how a page was deleted. Return (deleting record, remaining title, is intended).
 
     The title is that of the page or of its copy after a move, and is None if both are gone. The last value is
-    true if the user erased the whole page on this device, and so wants its draft deleted too.
+    true if the user erased the whole page, and so wants its draft deleted too.
     """
     query = (
         "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') AND NOT is_bridge"
@@ -81,11 +83,14 @@ def _find_deletion(
     deletion = next((decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
     states = [state_of(db, candidate) for candidate in (*successor_items(db, item), item)]
     title = next((state.text_merge.title for state in states if state.heads and not state.ended), None)
-    # An admin who erases a whole page on this device wants its draft deleted too.
-    is_intended = (
-        title is None and deletion is not None and (deletion.kind, deletion.by) == (DROP, env.keys.device)
-    )
-    return deletion, title, is_intended
+    return deletion, title, title is None and deletion is not None and _is_intended(deletion, env)
+
+
+def _is_intended(deletion: Record, env: Environment) -> bool:
+    """Tell whether a deletion covers its item's draft. On another device the user may not have seen that."""
+    if deletion.author == env.keys.author and deletion.extra.get(FROM_TRASH_FIELD) is True:
+        return True
+    return deletion.by == env.keys.device and not is_automatic(deletion)
 
 
 def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: DraftBase) -> DraftContent | None:

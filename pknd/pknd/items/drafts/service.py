@@ -373,6 +373,8 @@ class Drafts:
             rebased
             for rebased in all_drafts
             if not rebased.is_redundant or stored.draft_files(db, rebased.draft.id)
+            # Such a draft waits in the trash with its item.
+            if rebased.page is None or not rebased.page.state.is_in_own_trash
         ]
 
     def _describe_unsaved_trees(self, db: sqlite3.Connection, item: Cid | None) -> list[Draft]:

@@ -37,7 +37,7 @@ from pknd.items.sources.files import digest_of_file
 from pknd.items.versions.item_text import merged_text
 from pknd.items.versions.successors import order_replaced_ids
 from pknd.social.trust.audiences import widens_audience
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
@@ -88,8 +88,11 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
     if store.read_blocking(lambda db: _awaits_saved_article(db, version, people)):
         problem = f"the saved article of {parsed.title!r} is only on another computer of yours"
         raise DomainError(ErrorCode.UNREACHABLE, problem, "do this there, or update pkn there first")
+    shares_blocks = parsed.data is None and store.read_blocking(
+        lambda db: _may_share_blocks(db, version, audience)
+    )
     try:
-        parsed = _load_binary_content(store, version, parsed)
+        parsed = parsed if shares_blocks else _load_binary_content(store, version, parsed)
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
         raise _missing_content_error(require_item_body(version)) from error
     if not widens_audience(version.record.audience or PUBLIC, audience, people):
@@ -102,6 +105,7 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
         lambda db: UnsignedVersion(
             parsed,
             audience,
+            same_content_as=version.record if shares_blocks else None,
             words_from=version.record,
             copied_from=(version.record.id,),
             expires=version.record.expires,
@@ -112,6 +116,14 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
             episode=body.episode,
         )
     )
+
+
+def _may_share_blocks(db: sqlite3.Connection, version: StoredRecord, audience: str) -> bool:
+    """Tell whether a file that is too large to copy only returns from the trash to its readers."""
+    payload = require_item_body(version).payload
+    is_large = payload is not None and payload.size > MAX_COPIED_BYTES
+    is_for_same_readers = audience == (version.record.audience or PUBLIC)
+    return is_large and is_for_same_readers and state_of(db, version.record.item_id).is_withdrawn
 
 
 def load_mail(store: Store, version: StoredRecord, people: PeopleView) -> ParsedContent | None:
@@ -154,6 +166,8 @@ def draft_moved_notice(db: sqlite3.Connection, heads: list[StoredRecord], new_it
     replaced_ids = order_replaced_ids(stored_versions(db, record.item_id), [head.record.id for head in heads])
     draft = draft_next_version(state := state_of(db, record.item_id), record, parsed, replaced_ids)
     draft = draft.with_origin(ContentOrigin.REPEATED)  # It has only the old title.
+    if state.is_withdrawn:
+        draft = replace(draft, audience=PRIVATE)  # Nobody else has the old item.
     return replace(draft, is_move_notice=True, preconditions=(same_heads(state),)).with_fields(
         links=(), derived_from=None
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from types import MappingProxyType
 
@@ -18,9 +18,10 @@ from pknd.items.publishing.preconditions import Precondition, no_new_links, same
 from pknd.social.trust.audiences import clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.audience_changes import current_item_id, earlier_items
 from pknd.storage.store.records.items.links import LINKS_TO_ITEM, linked_ids
 from pknd.storage.store.records.items.places import is_marked_attached, place_of
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.version_list import distinct_versions
 from pknd.storage.store.records.lookup import (
     COLUMNS,
@@ -59,6 +60,7 @@ class AttachmentPlan:
     is_standalone: bool = False  # the file may be an item in its own right, so it is left alone
     deleted_pages: frozenset[Cid] = frozenset()  # the deleted items that show it
     preconditions: tuple[Precondition, ...] = ()
+    to_trash: bool = False  # the file is deleted, but an item in the user's trash still needs it
 
     @property
     def audience(self) -> str:
@@ -71,12 +73,16 @@ def plan_attachments(
     people: PeopleView,
     ending: Collection[Cid] = (),
     copy_audiences: Mapping[bytes, str] = MappingProxyType({}),
+    *,
+    trashed: Collection[Cid] = (),
 ) -> list[AttachmentPlan]:
     """Decide what happens to the attachments of deleted (`retracted`) items, and to their attachments.
 
-    The last two arguments are for an audience change, which replaces an item by a copy. `ending` are the old
-    items that are replaced without being retracted. The copy is not stored yet, so `copy_audiences` maps each
-    file that the copy embeds to the copy's audience.
+    `trashed` are those of them that go into the user's trash.
+
+    The two arguments before it are for an audience change, which replaces an item by a copy. `ending` are the
+    old items that are replaced without being retracted. The copy is not stored yet, so `copy_audiences` maps
+    each file that the copy embeds to the copy's audience.
     """
     deleted = {*retracted, *ending}
     queue = list(retracted)
@@ -97,12 +103,8 @@ def plan_attachments(
                 plans[cid] = AttachmentPlan(stored, item, audience, is_standalone=True)
                 continue
             linking_notes = _linking_notes(db, cid)
-            notes = tuple(
-                note
-                for note in linking_notes
-                if note.record.item_id not in deleted
-                and _does_note_protect_file(note.record, audience, people)
-            )
+            staying_notes = [note for note in linking_notes if note.record.item_id not in deleted]
+            notes = _protecting_notes(db, staying_notes, audience, people)
             note_audiences = {note.record.audience or PUBLIC for note in notes} | (
                 {copy_audiences[cid]} if cid in copy_audiences else set()
             )
@@ -112,8 +114,18 @@ def plan_attachments(
             )
             pages = pages.union(*(plans[page].deleted_pages for page in pages if page in plans))
             preconditions = (same_heads(state_of(db, cid)), no_new_links(db, cid))
+            to_trash = new_audience is None and (
+                not pages.isdisjoint(trashed)
+                or any(state_of(db, note.record.item_id).is_in_own_trash for note in staying_notes)
+            )
             plans[cid] = AttachmentPlan(
-                stored, item, new_audience, notes, deleted_pages=pages, preconditions=preconditions
+                stored,
+                item,
+                new_audience,
+                notes,
+                deleted_pages=pages,
+                preconditions=preconditions,
+                to_trash=to_trash,
             )
             if new_audience is None:
                 deleted.add(cid)
@@ -127,9 +139,7 @@ def plan_narrowing(db: sqlite3.Connection, file: Cid, people: PeopleView) -> Att
     if head is None or not isinstance(item := head.record.body, Item) or is_standalone(db, file):
         return None
     audience = head.record.audience or PUBLIC
-    notes = tuple(
-        note for note in _linking_notes(db, file) if _does_note_protect_file(note.record, audience, people)
-    )
+    notes = _protecting_notes(db, _linking_notes(db, file), audience, people)
     # The user has not agreed to the file's deletion, so it stays even if no note shows it any more.
     note_audiences = {note.record.audience or PUBLIC for note in notes} or {PRIVATE}
     new_audience = _narrow_audience(audience, note_audiences, people)
@@ -139,7 +149,37 @@ def plan_narrowing(db: sqlite3.Connection, file: Cid, people: PeopleView) -> Att
 
 
 def _linking_notes(db: sqlite3.Connection, file: Cid) -> tuple[StoredRecord, ...]:
-    return (*backlinks(db, file, limit=_MAX_LINKING_NOTES), *_trashed_notes(db, file))
+    trashed = (note for cid in (file, *earlier_items(db, file)) for note in _trashed_notes(db, cid))
+    return (*backlinks(db, file, limit=_MAX_LINKING_NOTES), *trashed)
+
+
+def _protecting_notes(
+    db: sqlite3.Connection, notes: Iterable[StoredRecord], audience: str, people: PeopleView
+) -> tuple[StoredRecord, ...]:
+    """Select the notes whose readers still need a file. A note in the user's own trash has no readers."""
+    return tuple(
+        note
+        for note in notes
+        if _does_note_protect_file(note.record, audience, people)
+        and (note.head or not state_of(db, note.record.item_id).is_in_own_trash)
+    )
+
+
+def trashed_attachments(db: sqlite3.Connection, items: Iterable[Cid]) -> list[ItemState]:
+    """List the private files that have gone into the user's trash with these items."""
+    found: dict[Cid, ItemState] = {}
+    queue = list(items)
+    while queue:
+        for cid in {cid for old in stored_versions(db, queue.pop()) for cid in linked_ids(db, old.record)}:
+            state = state_of(db, current_item_id(db, cid))
+            if state.item not in found and _is_trashed_along(state) and not state.is_withdrawn:
+                found[state.item] = state
+                queue.append(state.item)
+    return list(found.values())
+
+
+def _is_trashed_along(state: ItemState) -> bool:
+    return state.is_trashed and state.trash.is_along
 
 
 def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) -> list[ItemState]:
@@ -205,11 +245,7 @@ def _attached_files(
             origin = () if body.derived_from is None else body.links[:1]
             targets |= {cid: body.payload.type for cid in linked_ids(db, record) if cid not in origin}
     for cid, note_type in targets.items():
-        head = (
-            None
-            if cid in excluded
-            else next((version for version in distinct_versions(db, cid) if version.head), None)
-        )
+        head = None if cid in excluded else _find_head(db, cid, excluded)
         if (
             head is None
             or head.record.author != note_versions[0].author
@@ -225,12 +261,21 @@ def _attached_files(
             yield head, item
 
 
+def _find_head(db: sqlite3.Connection, file: Cid, excluded: Collection[Cid]) -> StoredRecord | None:
+    """Find a file's current version, also if the file is in the trash with a note."""
+    if head := next((version for version in distinct_versions(db, file) if version.head), None):
+        return head
+    state = state_of(db, current_item_id(db, file))
+    is_found = state.item not in excluded and _is_trashed_along(state)
+    return current_version(db, state.item) if is_found else None
+
+
 def _was_attached_to(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
     """Tell whether a file was published only as an attachment of this note."""
     # In doubt say no: the file would be deleted with the note, and that is final.
     if is_standalone(db, file):
         return False
-    if is_marked_attached(db, file):
+    if is_marked_attached(db, file) or _is_trashed_along(state_of(db, file)):
         return True
     # Earlier programs wrote no such field.
     if were_imported_together(db, file, note):

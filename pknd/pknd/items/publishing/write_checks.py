@@ -14,6 +14,7 @@ from dataclasses import field, replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import RecordError
@@ -21,7 +22,7 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import is_bridge
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
 from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.recognised import RecognisedPart, recognition_kind_of, split_to_fit, write_part
@@ -196,6 +197,8 @@ class WriteChecks:
         for check in preconditions:
             check(self._db)
         audience = record.audience or PUBLIC
+        if record.item is not None and record.kind not in (DROP, "retraction"):
+            _check_not_deleted(self._db, record)
         if name_in(audience) is None:
             return  # Only a named circle has roles.
         self._check_role(record, audience, needs_admin=needs_admin)
@@ -393,6 +396,18 @@ def check_writable(view: PeopleView, audience: str) -> None:
         problem = stale_members_message(view, view.circles[audience], stale_members)
         raise DomainError(ErrorCode.CONFLICT, problem)
     check_writer(view, audience)
+
+
+def _check_not_deleted(db: sqlite3.Connection, record: Record) -> None:
+    """Refuse to edit an item in the user's trash, or to tell its former readers anything about it."""
+    state = state_of(db, record.item_id)
+    is_edit = record.is_item and state.is_in_own_trash and not is_move_notice(record)
+    if is_edit or (state.is_withdrawn and record.audience != PRIVATE):
+        if not state.heads:
+            problem = "this is from before the item was deleted, and only you can read it"
+            raise DomainError(ErrorCode.CONFLICT, problem, "write on the restored item")
+        next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
+        raise DomainError(ErrorCode.CONFLICT, "it is in the trash", next_step)
 
 
 def _not_a_member_error(audience: str) -> DomainError:

@@ -27,6 +27,7 @@ from pknd.storage.store.contents.originals import lost_original_error
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.audience_changes import replacement_of
+from pknd.storage.store.records.items.own_trash import items_before_trash
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import VersionIds, count_versions, writers_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
@@ -128,6 +129,14 @@ def detail_of(
             db, discussion.comments, view, versions=VersionIds(db, record.item_id), files=files
         ),
         comment_count=discussion.count,
+        comments_before_trash=tuple(
+            comment
+            for old in reversed(items_before_trash(db, record.item_id))
+            for comment in describe_comments(
+                db, remarks_on(db, old, now=now).comments, view, versions=VersionIds(db, old), files=files
+            )
+        ),
+        in_own_trash=item_state.is_in_own_trash,
         ratings=summarise_ratings(remarks, view),
         backlinks=incoming.backlinks,
         backlink_count=incoming.count,

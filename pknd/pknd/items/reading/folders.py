@@ -79,7 +79,7 @@ class TrashPlan(NamedTuple):
     from_disk: int
     """The number of items whose source file still exists on disk."""
     shared: int
-    """The number of items that belong to no circle and are not private."""
+    """The number of items that belong to no circle and are not private. Their readers lose them."""
     sent_copies: list[str]
     """A warning for each copy of these items that went with an answer."""
 
@@ -99,6 +99,8 @@ class TrashedFolder(NamedTuple):
     trashed: int
     """The time at which the folder was moved to the trash."""
     trashed_by: Contributor | None
+    expires: bool
+    """Whether it is in the user's own trash. What she trashed with 0.14.0 stays, and keeps its readers."""
 
 
 class Folders:
@@ -144,18 +146,14 @@ class Folders:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a folder can go into the trash", "open one first")
         return await self._env.store.read(partial(self._read_trash_plan, tree=tree, path=path))
 
-    def trash(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
-        """Move the items of a plan to the trash. Yield progress, and each item that could not be moved."""
+    def draft_trashing(self, plan: TrashPlan) -> dict[Cid, Placement]:
+        """Make the placements that move the items of a plan to the trash, as one batch."""
         batch = self._env.random_bytes(BATCH_BYTES)
         depth = len(names_in(plan.path))
-        return self._write_placements(
-            {
-                state.item: Placement(
-                    state.heads, below=len(names_in(state.path or TOP)) - depth, batch=batch
-                )
-                for state in plan.to_trash
-            }
-        )
+        return {
+            state.item: Placement(state.heads, below=len(names_in(state.path or TOP)) - depth, batch=batch)
+            for state in plan.to_trash
+        }
 
     async def list_trashed(self, circle: str | None) -> list[TrashedFolder]:
         """List the trashed folders of a circle, or of all trees if `circle` is None, the latest first."""
@@ -179,13 +177,15 @@ class Folders:
         return await self._env.store.read(read_trashed_folder)
 
     def restore(self, items: Iterable[Cid]) -> AsyncGenerator[Progress | UnmovedItem, None]:
-        return self._write_placements(
+        return self.write_placements(
             dict.fromkeys(items, Placement(trash=(), batch=self._env.random_bytes(BATCH_BYTES)))
         )
 
-    async def _write_placements(
+    async def write_placements(
         self, placements: Mapping[Cid, Placement]
     ) -> AsyncGenerator[Progress | UnmovedItem, None]:
+        """Trash or restore items. Yield progress, and each item that could not be moved."""
+
         def draft_placements(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnsignedRecord]:
             states = (state_of(db, item) for item in items)
             return [draft_placement(db, state, placements[state.item]) for state in states if state.heads]
@@ -267,7 +267,7 @@ class Folders:
         )
 
     def _trashed_batches(self, db: sqlite3.Connection, circle: str | None) -> dict[str, list[Cid]]:
-        condition, values = trash_condition(self._publisher.people, circle)
+        condition, values = trash_condition(db, self._publisher.people, circle)
         query = f"SELECT circle, batch, item FROM item_state WHERE {condition} AND batch NOT NULL"  # noqa: S608
         batches: dict[str, list[Cid]] = {}
         for tree, batch, item in db.execute(f"{query} ORDER BY trashed DESC", values):
@@ -295,6 +295,7 @@ class Folders:
             [(cid_text(item), state_of(db, item).text_merge.title) for item in contents[:_MAX_LISTED_ITEMS]],
             first.trash.time,
             who_trashed(first, view),
+            first.trash.is_own,
         )
 
     def _writable_tree(self, circle: str | None) -> str:

@@ -16,6 +16,7 @@ from pknd.social.trust.audiences import find_circle, match_circles
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of
 from pknd.storage.store.records.folders.trees import AFTER_FRONT_PAGES, Folder
+from pknd.storage.store.records.items.earlier_trash import no_earlier_trash_sql
 from pknd.storage.store.records.items.places import FRONT_PAGE_NAMES, folder_key
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import COLUMNS, get_record, stored_from_row
@@ -27,15 +28,16 @@ def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:
     return None if person is None else Contributor(*identify_person(view, person), own=person == view.me)
 
 
-def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
+def trash_condition(db: sqlite3.Connection, view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
     """Build an SQL condition on the table `item_state` that selects a circle's trashed items.
 
     Return the condition and its parameter values. If `circle` is None, the condition selects the trashed
     items of all circles, also of those that the user is no longer in, and the user's own trashed items.
     """
+    is_shown = f"trashed IS NOT NULL AND {no_earlier_trash_sql(db)}"
     if circle is not None:
-        return "trashed IS NOT NULL AND circle = ?", [circle]
-    return "trashed IS NOT NULL AND (circle IS NOT NULL OR owner = ?)", [view.me]
+        return f"{is_shown} AND circle = ?", [circle]
+    return f"{is_shown} AND (circle IS NOT NULL OR owner = ?)", [view.me]
 
 
 def find_trash(view: PeopleView, name: str | None) -> str | None:
@@ -75,7 +77,7 @@ def list_trash(
     with_folders: bool,
 ) -> ItemList:
     """List the trashed items, the latest first. `before` is the previous page's cursor."""
-    condition, values = trash_condition(view, circle)
+    condition, values = trash_condition(db, view, circle)
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state CROSS JOIN record ON record.rowid = item_state.record"  # noqa: S608
         f" WHERE {condition} AND (? OR batch IS NULL)"

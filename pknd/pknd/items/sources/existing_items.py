@@ -45,6 +45,7 @@ class ExistingItemMatcher:
         if not self._may_lack_sources:
             return
         allows_old_version = cache(lambda item: merges_edits(db, item) or state_of(db, item).is_trashed)
+        is_deleted = cache(lambda item: (state := state_of(db, item)).is_withdrawn or state.is_in_own_trash)
         # The local file may match an old version, if another machine or a colleague has changed the item
         # since.
         for content_size, row, item, is_head in db.execute(
@@ -54,7 +55,8 @@ class ExistingItemMatcher:
             " ORDER BY NOT record.head, record.rowid",
             (me,),
         ):
-            if is_head or self._has_other_devices or allows_old_version(Cid(item)):
+            is_candidate = is_head or self._has_other_devices or allows_old_version(Cid(item))
+            if is_candidate and (is_head or not is_deleted(Cid(item))):
                 self._rows_by_size.setdefault(content_size, []).append(row)
 
     def match_file(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from pkn_protocol.control.items import PAGE_LENGTH, Contributor, History, Version
 from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
@@ -15,6 +16,7 @@ from pknd.items.versions.suggestions import suggestions_by_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admission.relayed import relayed_name_of
 from pknd.storage.store.records.items.late_versions import is_concealed
+from pknd.storage.store.records.items.own_trash import items_before_trash
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import VersionIds, count_versions, numbered_versions
 from pknd.storage.store.records.lookup import StoredRecord
@@ -46,7 +48,14 @@ def read_history(
         for number, stored in numbered
         if stored not in concealed
     )
-    return History(cid_text(item), tuple(descriptions), total - len(concealed))
+    is_last_page = not page or page * PAGE_LENGTH >= total
+    before_trash = (
+        describe_version(stored, number, state_of(db, old), view)
+        for old in (items_before_trash(db, item) if is_last_page else ())
+        for number, stored in numbered_versions(db, old)
+        if not is_move_notice(stored.record)
+    )
+    return History(cid_text(item), tuple(descriptions), total - len(concealed), tuple(before_trash))
 
 
 def describe_version(stored: StoredRecord, number: int, state: ItemState, view: PeopleView) -> Version:

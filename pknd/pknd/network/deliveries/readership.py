@@ -70,7 +70,7 @@ class ReadershipReports:
             return result
         items = result.items if isinstance(result, RetractSummary) else (result,)
         # An erasure's result names a version as ITEM@N, and a draft by its own reference.
-        item_ids = {item.id.partition("@")[0] for item in items if not item.archived}
+        item_ids = {item.id.partition("@")[0] for item in items}
         recent_deletions = await self._recent_deletions()
         deletions = [deletion for deletion in recent_deletions if cid_text(deletion.item) in item_ids]
         return replace(result, holders=await self._find_holders(deletions, only_expected=False))

@@ -1,4 +1,4 @@
-"""Views for deleting: a circle's trash, retractions (deletions that peers follow), and an admin's erasures.
+"""Views for deleting: the trash, retractions (deletions that peers follow), and an admin's erasures.
 
 An erasure deletes content for good, on all members' computers.
 """
@@ -11,13 +11,14 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.readers import RestoreRequest
 from pkn_protocol.control.readership import Holders
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.frontends.web.common.relationships import reader_words
-from pknd.frontends.web.context import CONTEXT, WebContext, digest, form_field
+from pknd.frontends.web.context import CONTEXT, WebContext, digest, form_field, redirect_to
 from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.items.reading.folders import TrashedFolder
 from pknd.items.reading.trash import find_trash
@@ -28,6 +29,7 @@ def routes() -> list[WebRoute]:
     return [
         get("/trash", _show_trash, phone=True),
         post("/items/{item}/retract", _delete_item, phone=True),
+        post("/items/{item}/untrash", _restore_item, phone=True),
         get("/items/{item}/erase", _erase_item),
         post("/items/{item}/erase", _erase_item),
         get("/folder/erase", _erase_folder),
@@ -60,8 +62,8 @@ async def _show_trash(request: web.Request) -> web.StreamResponse:
 async def _delete_item(request: web.Request) -> web.StreamResponse:
     """Delete an item or a comment.
 
-    A circle's item goes to the trash. Any other item, or a comment, is retracted (deleted here and at the
-    peers). For a comment, the form's field `back` names the item that the comment belongs to.
+    An item goes to the trash. A comment is retracted (deleted here and at the peers), and the form's field
+    `back` names the item that it belongs to.
     """
     context = request.app[CONTEXT]
     ref = request.match_info["item"]
@@ -76,12 +78,11 @@ async def _delete_item(request: web.Request) -> web.StreamResponse:
     )
     result = await items.retract(ref, archive=not erases, trash=trashes)
     result = await context.network.readership.add_holders(result)
-    if result.archived:
-        return context.redirect_with_warnings(
-            request, f"/items/{result.id}", result.warnings if trashes else result.notes
-        )
     next_url = f"/items/{parent_ref}#comments" if parent_ref else "/"
-    warnings = (*_describe_absent_holders(context, result.holders), *result.warnings)
+    if result.archived:
+        next_url = f"/items/{result.id}"
+    notes = result.notes if result.archived and erases else result.warnings
+    warnings = (*_describe_absent_holders(context, result.holders), *notes)
     if result.former_readers:
         return context.render(
             request,
@@ -91,6 +92,20 @@ async def _delete_item(request: web.Request) -> web.StreamResponse:
             onward=next_url,
         )
     return context.redirect_with_warnings(request, next_url, warnings)
+
+
+async def _restore_item(request: web.Request) -> web.StreamResponse:
+    """Bring an item back from the trash. If it would get readers again, name them and ask first."""
+    context = request.app[CONTEXT]
+    ref = request.match_info["item"]
+    fields = await context.read_form(request)
+    restore = context.items.own_trash.restore
+    is_private = "private" in fields
+    plan = (await restore(ref, RestoreRequest(dry_run=True, private=is_private))).plan
+    if plan and form_field(fields, "shown") != digest(plan):
+        return context.render(request, "restore_readers.html", plan=plan, shown=digest(plan), key=None)
+    published = (await restore(ref, RestoreRequest(confirmed=True, private=is_private))).published
+    return redirect_to(f"/items/{published.item if published else ref}")
 
 
 def _describe_absent_holders(context: WebContext, holders: Holders | None) -> list[str]:

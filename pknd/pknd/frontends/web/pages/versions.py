@@ -84,6 +84,7 @@ async def _show_history(request: web.Request) -> web.StreamResponse:
         "history.html",
         item,
         versions=history.versions,
+        before_trash=history.before_trash,
         paging=paging,
         has_old_versions=has_old_versions,
         lost_notes=lost_note_warnings,

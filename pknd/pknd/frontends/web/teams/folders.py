@@ -12,6 +12,7 @@ from cachetools import LRUCache
 
 from pkn_protocol.control.collections import TreeRequest, UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.readers import RestoreRequest
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.paths import trail
 from pknd.base.errors import DomainError
@@ -144,13 +145,19 @@ async def _trash_folder(request: web.Request) -> web.StreamResponse:
         len(plan.to_trash),
         plan.staying,
     )
-    return begin_bulk_run(request, run, folders.trash(plan))
+    return begin_bulk_run(request, run, context.items.own_trash.trash_folder(plan))
 
 
 async def _restore_folder(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     folders = context.items.collections.folders
-    trashed, items = await folders.find_trashed(form_field(await context.read_form(request), "key"))
+    fields = await context.read_form(request)
+    trashed, items = await folders.find_trashed(form_field(fields, "key"))
+    own_trash = context.items.own_trash
+    is_private = "private" in fields
+    plan = () if is_private else await own_trash.describe_readers(items)
+    if plan and form_field(fields, "shown") != digest(plan):
+        return context.render(request, "restore_readers.html", plan=plan, shown=digest(plan), key=trashed.key)
     tree_request = folder_request(
         {"circle": trashed.circle or "", "path": trashed.path}, await context.known_people()
     )
@@ -159,7 +166,8 @@ async def _restore_folder(request: web.Request) -> web.StreamResponse:
         partial(_report_outcome, f"“{trashed.label}” came back from the trash", tree_request),
         len(items),
     )
-    return begin_bulk_run(request, run, folders.restore(items))
+    steps = own_trash.restore_folder(items, RestoreRequest(confirmed=True, private=is_private))
+    return begin_bulk_run(request, run, steps)
 
 
 def begin_bulk_run(request: web.Request, run: BulkRun, steps: AsyncGenerator[object, None]) -> web.Response:

@@ -120,6 +120,8 @@ def fields_of(record: Record) -> RecordFields:
         return RecordFields(record.by, subject=hidden.about_of(record))
     if record.kind == places.KIND:
         return RecordFields(record.by, sets_trash=places.read_placement(record).trash is not None)
+    if record.kind == "retraction":
+        return RecordFields(record.by, sets_trash=places.read_placement(record).is_restorable)
     return RecordFields(record.by, is_bridge=is_bridge(record))
 
 

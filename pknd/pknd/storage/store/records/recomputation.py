@@ -33,7 +33,7 @@ from pknd.storage.store.records.admission.former_members import is_withheld
 from pknd.storage.store.records.admission.ingest import store_waiting_remarks
 from pknd.storage.store.records.deleting.drops import apply_drop, find_forbidding_drop
 from pknd.storage.store.records.deleting.removal import remove_records
-from pknd.storage.store.records.deleting.retract import remark_retraction
+from pknd.storage.store.records.deleting.retract import remark_retraction, undo_retraction
 from pknd.storage.store.records.discussion.recognised import reindex_words
 from pknd.storage.store.records.discussion.remarks import (
     IS_REMARK,
@@ -51,11 +51,13 @@ from pknd.storage.store.records.folders.folder_settings import add_folder_settin
 from pknd.storage.store.records.items.audience_changes import index_audience_changes
 from pknd.storage.store.records.items.item_names import index_names
 from pknd.storage.store.records.items.links import index_links
+from pknd.storage.store.records.items.own_trash import IS_WITHDRAWAL
 from pknd.storage.store.records.items.places import put_new_items
 from pknd.storage.store.records.items.states import STATE_KINDS
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE, refresh_item, refresh_stale_items
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_by_rowid
 from pknd.storage.store.records.sync import past
+from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.shared_feeds import adopt_feed_entry
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
@@ -373,6 +375,18 @@ RECOMPUTATIONS = {
     "past_remarks": Recomputation(
         f"{_ROWIDS_WHERE} {IS_REMARK} AND {_MAY_BECOME_PAST} AND rowid IN (SELECT record FROM replaced)",
         _for_each_record(lambda db, remark: past.after_remark(db, remark.record)),
+    ),
+    # 0.14.0 has taken the withdrawals by the user's upgraded computers for final deletions.
+    "withdrawal_fields": Recomputation(
+        f"{_ROWIDS_WHERE} kind = 'retraction' AND author = {OWNER_SQL}", _refill_field_columns
+    ),
+    "withdrawals": Recomputation(
+        f"{_ROWIDS_WHERE} {IS_WITHDRAWAL}",
+        _for_each_record(lambda db, withdrawal: undo_retraction(db, withdrawal.record)),
+    ),
+    "private_trash": Recomputation(
+        "SELECT record FROM item_state WHERE circle IS NULL AND trashed NOT NULL",
+        _for_each_record(lambda db, stored: refresh_item(db, stored.record.item_id)),
     ),
 }
 """All recomputations, in the order in which they run. Each may rely on the rows of earlier ones."""

@@ -10,6 +10,7 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.recovery import KIND as RECOVERY
 from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS, open_relayed
 from pkn_protocol.records.relayed import KIND as RELAYED
@@ -25,11 +26,13 @@ from pknd.storage.store.records.deleting.kept_records import (
 from pknd.storage.store.records.deleting.removal import Removal, remove_records
 from pknd.storage.store.records.discussion.remarks import find_remark_versions
 from pknd.storage.store.records.items.hidden_comments import hidden_records_of_rows
+from pknd.storage.store.records.items.own_trash import IS_WITHDRAWAL, withdrawal_of
 from pknd.storage.store.records.items.owners import proven_owner
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import writers_of
-from pknd.storage.store.records.items.versions import refresh_stale_items
+from pknd.storage.store.records.items.versions import refresh_item, refresh_stale_items
 from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.sync.past import set_item_past
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.source_files import forget_sources
 
@@ -80,7 +83,13 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
     author deletes only that author's records.
 
     If `item` is the id of a remark, all versions of the remark by the retraction's author are deleted.
+
+    The user's restorable retraction deletes nothing here, and puts the item into her trash.
     """
+    if is_withdrawal(db, retraction):
+        save_before_retraction(db, retraction, is_by_owner=True)
+        refresh_withdrawn(db, item)
+        return Removal()
     state = state_of(db, item)
     is_claimed_owner = state.circle is not None and (state.circle, state.owner) == (
         retraction.audience,
@@ -105,6 +114,16 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
     return _delete_retracted(db, item, retraction.author, retraction.id, is_owner=deletes_all)
 
 
+def is_withdrawal(db: sqlite3.Connection, retraction: Record) -> bool:
+    return read_placement(retraction).is_restorable and retraction.author == OWNER.get(db)
+
+
+def refresh_withdrawn(db: sqlite3.Connection, item: Cid) -> None:
+    """Take an item from the readers or give it back, after its withdrawal has come or has ceased to count."""
+    set_item_past(db, item, withdrawal_of(db, item) is not None)
+    refresh_item(db, item)
+
+
 def _may_delete_by_claim(db: sqlite3.Connection, item: Cid, claimant: AuthorId) -> bool:
     """Let only a friend's claim delete the user's own edits."""
     friend = db.execute("SELECT 1 FROM person WHERE author = ? AND trust = 'trusted'", (claimant,)).fetchone()
@@ -117,7 +136,8 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
     The records stay forbidden if the same author has written another retraction of the item.
     """
     other_id = db.execute(
-        "SELECT min(id) FROM record WHERE item = ? AND +author = ? AND +kind = 'retraction' AND understood",
+        "SELECT min(id) FROM record WHERE item = ? AND +author = ? AND +kind = 'retraction' AND understood"  # noqa: S608
+        f" AND NOT {IS_WITHDRAWAL}",
         (retraction.item, retraction.author),
     ).fetchone()[0]
     item_and_retraction = (retraction.item, retraction.id)
@@ -132,6 +152,8 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
         db.execute(
             "UPDATE retracted_record SET retraction = ? WHERE retraction = ?", (other_id, retraction.id)
         )
+    if is_withdrawal(db, retraction):
+        refresh_withdrawn(db, retraction.item_id)
 
 
 def remember_erased_records(db: sqlite3.Connection, retraction: Record, rowids: list[int]) -> None:

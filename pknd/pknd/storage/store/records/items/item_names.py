@@ -19,6 +19,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import name_key, split_former_names
+from pknd.storage.store.records.items.earlier_trash import no_earlier_trash_sql
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, VersionT_co, stored_from_row
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
@@ -48,7 +49,7 @@ There can be many, since each folder may have its own README.
 _IS_IN_TRASH_SQL = (
     "EXISTS (SELECT 1 FROM item_state AS own WHERE own.record = record.rowid AND own.trashed NOT NULL"  # noqa: S608
     f" AND iif(own.circle IS NULL, own.owner = {OWNER_SQL}, own.circle IN"
-    f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL})))"
+    f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL})) AND {{}})"
 )
 
 
@@ -101,7 +102,7 @@ def items_with_title(
     """
     rows = db.execute(
         f"SELECT {by_known_sql()} AS is_known, {COLUMNS} FROM {NAMED_RECORDS}"  # noqa: S608
-        f" WHERE name = ? AND {_found_by_title_sql(trashed=trashed)}"
+        f" WHERE name = ? AND {_found_by_title_sql(db, trashed=trashed)}"
         f" AND {private_items_sql(private_items)} ORDER BY is_known DESC, time, id LIMIT ?",
         (name_key(title), MAX_NAMESAKES),
     ).fetchall()
@@ -117,10 +118,10 @@ def items_with_stem(db: sqlite3.Connection, stem: str, limit: int) -> list[Store
     return [item for (name,) in names for item in items_with_title(db, name)][:limit]
 
 
-def _found_by_title_sql(*, trashed: bool) -> str:
+def _found_by_title_sql(db: sqlite3.Connection, *, trashed: bool) -> str:
     """Select the versions that a typed title can mean: known people's and colleagues', never strangers'."""
     if trashed:
-        return _IS_IN_TRASH_SQL
+        return _IS_IN_TRASH_SQL.format(no_earlier_trash_sql(db, "own"))
     is_listed_colleagues = f"{by_colleague_sql()} AND {not_carried_copy_sql()} AND {not_in_transit_sql()}"
     return f"{visible_sql()} AND ({by_known_sql()} OR ({is_listed_colleagues}))"
 
@@ -176,7 +177,7 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
 
     Only the items that `items_with_title` can find are searched.
     """
-    condition = _found_by_title_sql(trashed=trashed)
+    condition = _found_by_title_sql(db, trashed=trashed)
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "  # noqa: S608
         f"AND {condition}"

@@ -18,6 +18,7 @@ from pkn_protocol.records.batches import BATCH_BYTES, batch_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.places import read_placement
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.folder_words import put_folder_words
 from pknd.storage.store.records.items.states import encode_state, state_of
@@ -179,6 +180,8 @@ def _find_last_bulk_action(
         return None, None
     if state.is_trashed or (not trash.heads and trash.time > max(version.time, state.position.time)):
         trash_record = get_record(db, Cid(trash.id))
+        if trash_record and trash.is_own and read_placement(trash_record.record).below is None:
+            return None, None  # It went there without its folder.
         action = _TRASH_ACTION if state.is_trashed else _RESTORE_ACTION
         return (
             _bulk_action_columns(action, trash_record.rowid, trash_record.record)
@@ -282,7 +285,7 @@ def _state_columns(rowid: int, state: ItemState, lead: Record, received: int) ->
         path is not None,
         _has_media_type(item, "image/"),
         state.is_attached and not _is_page_of_site(item),
-        state.trash.time if state.is_trashed and not state.ended else None,
+        state.trash.time if state.is_trashed and not (state.ended or state.trash.is_along) else None,
         state.ended,
         lead.author,
         lead.time,

@@ -1,0 +1,198 @@
+"""The user's own trash outside teams: moving a folder into it, restoring, and erasing what is due."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.collections import UnmovedItem
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.readers import Restored, RestoreRequest
+from pkn_protocol.control.work import Progress, RetractRequest
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid, cid_text
+from pknd.base.errors import DomainError
+from pknd.items.audience_changes.service import AudienceChanger
+from pknd.items.audience_changes.wording import audience_with_members
+from pknd.items.deleting.plans import has_own_trash
+from pknd.items.deleting.retract import TRASH_DAYS, RetractionTarget
+from pknd.items.publishing.attachments import trashed_attachments
+from pknd.items.reading.folders import Folders, TrashPlan
+from pknd.items.references import find_with_state, resolve_trashed_title
+from pknd.items.service import Items
+from pknd.network.expiry import ExpiryClock
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.items.audience_changes import successor_items
+from pknd.storage.store.records.items.own_trash import own_trash
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.sync.marks import match_times
+from pknd.storage.store.settings import TRASH_CLOCK_TRIAL, TRASHED_SINCE
+from pknd.storage.store.social.people import devices_of
+
+_TRASH_MS = TRASH_DAYS * 24 * 3_600_000
+_CHECK_SECONDS = 600.0
+_CATCH_UP_SECONDS = 30.0
+
+
+class OwnTrash:
+    """Service for the user's own trash. It passes a team's items on to the services of a team's trash."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        items: Items,
+        folders: Folders,
+        changer: AudienceChanger,
+        is_clock_confirmed: Callable[[], bool],
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._items = items
+        self._folders = folders
+        self._changer = changer
+        self._clock = ExpiryClock(env, is_clock_confirmed, TRASH_CLOCK_TRIAL, _awaits_clock)
+
+    async def restore(self, ref: str, request: RestoreRequest) -> Restored:
+        """Bring an item back from any trash, by its reference or title."""
+        _, state = await self._env.store.read(lambda db: find_with_state(db, resolve_trashed_title(db, ref)))
+        if not state.is_trashed:
+            raise DomainError(ErrorCode.CONFLICT, f"{state.text_merge.title!r} is not in the trash")
+        if state.is_withdrawn:
+            audience = PRIVATE if request.private else state.audience or PUBLIC
+            return await self._changer.restore(state.item, audience, request)
+        if request.private and state.audience != PRIVATE:
+            problem = f"{state.text_merge.title!r} has kept its readers in the trash"
+            raise DomainError(ErrorCode.CONFLICT, problem, "restore it, and then change them")
+        if request.dry_run:
+            return Restored()
+        return Restored((), await self._items.edit(cid_text(state.item), EditRequest(restore=True)))
+
+    async def trash_folder(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
+        """Move a folder's items into the trash that each has. Yield progress, and each item that stays."""
+        placements = self._folders.draft_trashing(plan)
+        request = RetractRequest()
+
+        def plan_own_items(db: sqlite3.Connection) -> list[RetractionTarget]:
+            versions = filter(None, (current_version(db, item) for item in placements))
+            own_versions = [version for version in versions if has_own_trash(db, version)]
+            return [
+                replace(target, trash=replace(placements[target.item], trash=None, is_restorable=True))
+                for target in self._items.retracting.plan_retractions(db, own_versions, request)
+            ]
+
+        targets = await self._env.store.read(plan_own_items)
+        async for step in self._items.retracting.retract_many(targets, request, is_single=True):
+            if isinstance(step, Progress):
+                yield step
+        for target in targets:
+            del placements[target.item]
+        async for outcome in self._folders.write_placements(placements):
+            yield outcome
+
+    async def describe_readers(self, items: Sequence[Cid]) -> tuple[str, ...]:
+        """Say who would get to read these items again."""
+        states = await self._find_withdrawn(items)
+        counts = Counter(state.audience or PUBLIC for state in states)
+        view = self._people.view
+        return tuple(
+            f"{count(number, 'item')} will be for {audience_with_members(view, audience)}"
+            for audience, number in sorted(counts.items())
+        )
+
+    async def _find_withdrawn(self, items: Sequence[Cid]) -> list[ItemState]:
+        """Select the items whose readers have lost them."""
+        states = await self._env.store.read(lambda db: [state_of(db, item) for item in items])
+        return [state for state in states if state.is_withdrawn]
+
+    async def restore_folder(
+        self, items: Sequence[Cid], request: RestoreRequest
+    ) -> AsyncGenerator[Progress | UnmovedItem, None]:
+        """Restore the items of a trashed folder. Yield progress, and each item that stays in the trash."""
+        withdrawn = await self._find_withdrawn(items)
+        others = sorted(set(items).difference(state.item for state in withdrawn))
+        attachments = await self._env.store.read(partial(trashed_attachments, items=others))
+        async for step in self._folders.restore([*others, *(file.item for file in attachments)]):
+            yield step
+        for number, state in enumerate(withdrawn, len(others)):
+            yield Progress(number, len(items))
+            try:
+                await self.restore(cid_text(state.item), request)
+            except DomainError as error:
+                yield UnmovedItem(cid_text(state.item), state.text_merge.title, error.message)
+
+    async def run(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
+        """Keep erasing the items whose time in the trash is over, until the daemon stops."""
+        store = self._env.store
+        wakeup = store.changes.wakeup(Topic.OWN_TRASH)
+        while True:
+            is_filled = await store.read(lambda db: bool(own_trash(db) or TRASHED_SINCE.has_members(db)))
+            if is_filled:
+                await self.erase_due(catch_up)
+            await wakeup.wait(_CHECK_SECONDS if is_filled else None)
+
+    async def erase_due(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
+        store = self._env.store
+        passed_time = await self._clock.read(self._env.now())
+        if passed_time is None:
+            return
+        await store.write(partial(_start_days, now=self._env.now()))
+        plan = partial(self._plan_erasure, passed_time=passed_time)
+        if not await store.read(plan):
+            return
+        # A restoration may be among the records that are on their way.
+        await catch_up(_CATCH_UP_SECONDS)
+        await store.pause.wait()
+        request = RetractRequest(erase=True)
+        async for _ in self._items.retracting.retract_many(await store.read(plan), request, is_single=True):
+            pass
+
+    def _plan_erasure(self, db: sqlite3.Connection, passed_time: int) -> list[RetractionTarget]:
+        """Plan to erase the items whose days were over when each of the user's computers was last in step.
+
+        A computer that has been silent since may have restored them.
+        """
+        keys = self._env.keys
+        in_step = match_times(db)
+        others = (device for device in devices_of(db, keys.author) if device != keys.device)
+        time = min([passed_time, *(in_step.get(device, 0) for device in others)])
+        due = (
+            current_version(db, state.item)
+            for state in own_trash(db)
+            if (end := _end_of(db, state)) is not None and end <= time and not successor_items(db, state.item)
+        )
+        return self._items.retracting.plan_retractions(
+            db, list(filter(None, due)), RetractRequest(erase=True)
+        )
+
+
+def _start_days(db: sqlite3.Connection, now: int) -> None:
+    """Begin to count the days of new items. The date of a deletion may come from a clock that was behind."""
+    ids = {state.trash.id.hex() for state in own_trash(db)}
+    counted_ids = TRASHED_SINCE.members(db).keys()
+    for gone_id in counted_ids - ids:
+        TRASHED_SINCE.of(gone_id).remove(db)
+    for new_id in ids - counted_ids:
+        TRASHED_SINCE.of(new_id).put(db, now)
+
+
+def _end_of(db: sqlite3.Connection, state: ItemState) -> int | None:
+    since = TRASHED_SINCE.of(state.trash.id).get(db)
+    if since is None:
+        return None
+    # Whoever restores a backup may want something from its trash.
+    rollback = last_rollback(db)
+    return max(since, rollback.time if rollback else 0) + _TRASH_MS
+
+
+def _awaits_clock(db: sqlite3.Connection, now: int) -> bool:
+    return any((_end_of(db, state) or 0) <= now for state in own_trash(db))

@@ -1,0 +1,37 @@
+"""Lookup of the user's own trash outside teams (SPEC, Pages, The own trash)."""
+
+# ruff: noqa: S608 (the SQL is put together from constants)
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pknd.storage.store.records.items.audience_changes import earlier_items
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import decode_stored
+from pknd.storage.store.settings import OWNER_SQL
+
+IS_WITHDRAWAL = f"(kind = 'retraction' AND sets_trash AND understood AND +author = {OWNER_SQL})"
+"""SQL condition on a record: it is a withdrawal, a retraction that only other people obey by deleting."""
+
+
+def withdrawal_of(db: sqlite3.Connection, item: Cid) -> Record | None:
+    """Find the retraction with which the user has taken an item from its readers into her trash."""
+    query = f"SELECT block FROM record WHERE item = ? AND {IS_WITHDRAWAL} ORDER BY +time DESC, +id DESC"
+    row = db.execute(query, (item,)).fetchone()
+    return None if row is None else decode_stored(row[0])
+
+
+def own_trash(db: sqlite3.Connection) -> list[ItemState]:
+    """List the items that are waiting for their erasure, without the attachments that go with them."""
+    rows = db.execute("SELECT item FROM item_state WHERE circle IS NULL AND trashed NOT NULL").fetchall()
+    return [state for (item,) in rows if (state := state_of(db, item)).is_in_own_trash]
+
+
+def items_before_trash(db: sqlite3.Connection, item: Cid) -> list[Cid]:
+    """List the items that hold a restored item's versions and comments from before its deletion."""
+    states = (state_of(db, old) for old in earlier_items(db, item))
+    withdrawn = sorted((old for old in states if old.is_withdrawn), key=lambda old: -old.created_at)
+    return [old.item for old in withdrawn]
