@@ -173,7 +173,7 @@ class ReadingTools:
             fetch=permissions.people, hidden=permissions.private, private_items=permissions.private_items
         )
         item = self._client.call(ITEM.of(note), options)
-        if item.trashed is not None:
+        if item.trashed is not None or item.in_own_trash:
             raise Failure(ErrorCode.NO_SUCH_ITEM, f"{note!r} is in the trash")
         return item
 

@@ -39,6 +39,7 @@ from pknd.storage.store.news.arrivals import QueuedArrival
 from pknd.storage.store.records.deleting.drops import drops_of
 from pknd.storage.store.records.deleting.kept_copies import kept_copy_of
 from pknd.storage.store.records.items.audience_changes import replacement_or_trashed
+from pknd.storage.store.records.items.earlier_trash import is_trashed_before_joining
 from pknd.storage.store.records.items.late_versions import is_concealed, is_late
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import version_number
@@ -79,7 +80,7 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
         return None
     if state.trash.heads and not state.is_trashed and (revival := _detect_revival(db, record, state, me)):
         return revival
-    if record.is_item or record.author == me:
+    if record.is_item or record.author == me or is_trashed_before_joining(db, state.item):
         return None
     return NewsEvent(TRASHED if state.trash.heads else RESTORED, record.author)
 

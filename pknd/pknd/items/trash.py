@@ -135,7 +135,7 @@ class OwnTrash:
         store = self._env.store
         wakeup = store.changes.wakeup(Topic.OWN_TRASH)
         while True:
-            is_filled = await store.read(lambda db: bool(own_trash(db) or TRASHED_SINCE.has_members(db)))
+            is_filled = bool(await store.read(own_trash))
             if is_filled:
                 await self.erase_due(catch_up)
             await wakeup.wait(_CHECK_SECONDS if is_filled else None)
@@ -177,21 +177,23 @@ class OwnTrash:
 
 def _start_days(db: sqlite3.Connection, now: int) -> None:
     """Begin to count the days of new items. The date of a deletion may come from a clock that was behind."""
-    ids = {state.trash.id.hex() for state in own_trash(db)}
-    counted_ids = TRASHED_SINCE.members(db).keys()
-    for gone_id in counted_ids - ids:
-        TRASHED_SINCE.of(gone_id).remove(db)
-    for new_id in ids - counted_ids:
-        TRASHED_SINCE.of(new_id).put(db, now)
+    keys = {_key_of(db, state) for state in own_trash(db)}
+    counted_keys = TRASHED_SINCE.members(db).keys()
+    for key in counted_keys - keys:
+        TRASHED_SINCE.of(key).remove(db)
+    for key in keys - counted_keys:
+        TRASHED_SINCE.of(key).put(db, now)
+
+
+def _key_of(db: sqlite3.Connection, state: ItemState) -> str:
+    """Name an item's stay in the trash. It begins anew in a backup, which may be restored for its sake."""
+    rollback = last_rollback(db)
+    return f"{state.trash.id.hex()}:{rollback.time if rollback else 0}"
 
 
 def _end_of(db: sqlite3.Connection, state: ItemState) -> int | None:
-    since = TRASHED_SINCE.of(state.trash.id).get(db)
-    if since is None:
-        return None
-    # Whoever restores a backup may want something from its trash.
-    rollback = last_rollback(db)
-    return max(since, rollback.time if rollback else 0) + _TRASH_MS
+    since = TRASHED_SINCE.of(_key_of(db, state)).get(db)
+    return None if since is None else since + _TRASH_MS
 
 
 def _awaits_clock(db: sqlite3.Connection, now: int) -> bool:

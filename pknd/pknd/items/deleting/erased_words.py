@@ -106,7 +106,10 @@ class ErasedWorkFinder:
             and not referral_in(version)
         ]
         item_ids = [self.item, *successor_items(db, self.item)]
-        self._states = [state for item in item_ids if (state := state_of(db, item)).heads]
+        # What is in the user's trash is about to go too.
+        self._states = [
+            state for item in item_ids if (state := state_of(db, item)).heads and not state.is_withdrawn
+        ]
         texts = [text for state in self._states if (text := current_text(db, files, state.item))]
         self._remaining_lines = {line for text in texts for line in _stripped_lines(text.text.split("\n"))}
         self._heads = {head.record.id: head.record for text in texts for head in text.versions}

@@ -26,7 +26,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original_error
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
-from pknd.storage.store.records.items.audience_changes import replacement_of
+from pknd.storage.store.records.items.audience_changes import current_item_id, replacement_of
 from pknd.storage.store.records.items.own_trash import items_before_trash
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import VersionIds, count_versions, writers_of
@@ -54,6 +54,7 @@ def detail_of(
         raise TypeError(f"a {record.kind} is not a page or file")
     summary = summary_of(db, stored, view, holders)
     item_state = state_of(db, record.item_id)
+    present_state = item_state if item_state.heads else state_of(db, current_item_id(db, record.item_id))
     unreadable_heads = load_versions(
         db, [head for head in item_state.heads if head not in item_state.readable_versions]
     )
@@ -136,7 +137,7 @@ def detail_of(
                 db, remarks_on(db, old, now=now).comments, view, versions=VersionIds(db, old), files=files
             )
         ),
-        in_own_trash=item_state.is_in_own_trash,
+        in_own_trash=present_state.is_in_own_trash,
         ratings=summarise_ratings(remarks, view),
         backlinks=incoming.backlinks,
         backlink_count=incoming.count,

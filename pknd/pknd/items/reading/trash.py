@@ -34,7 +34,7 @@ def trash_condition(db: sqlite3.Connection, view: PeopleView, circle: str | None
     Return the condition and its parameter values. If `circle` is None, the condition selects the trashed
     items of all circles, also of those that the user is no longer in, and the user's own trashed items.
     """
-    is_shown = f"trashed IS NOT NULL AND {no_earlier_trash_sql(db)}"
+    is_shown = f"trashed IS NOT NULL AND NOT along AND {no_earlier_trash_sql(db)}"
     if circle is not None:
         return f"{is_shown} AND circle = ?", [circle]
     return f"{is_shown} AND (circle IS NOT NULL OR owner = ?)", [view.me]

@@ -26,7 +26,6 @@ from pknd.items.sources.canonical_paths import (
 from pknd.items.versions.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.items.audience_changes import first_stored_version, replacement_of
-from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     Source,
@@ -96,11 +95,8 @@ def find_moved_source(
 
 
 def _find_republished_source(db: sqlite3.Connection, file: SourceFile) -> Source | None:
-    """Find a file's item after it came back from the trash, or another machine gave it other readers."""
+    """Find a file's new item after another machine republished the file for different readers."""
     for old_source in retracted_sources(db, file):
-        head = current_version(db, old_source.item)
-        if head is not None and head.head and path_of(db, old_source.item) is None:
-            return Source(old_source.file, old_source.item, head.record.id)
         if (new_item := replacement_of(db, old_source.item)) is not None and path_of(db, new_item) is None:
             return Source(old_source.file, new_item, first_stored_version(db, new_item))
     return None

@@ -8,10 +8,14 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
-from tests.support.authoring import seen, text_of
+from pkn_protocol.control.summaries import ListFilter
+from pknd.daemon import Daemon
+from tests.support.authoring import friends, seen, text_of
 from tests.support.folders import imported, items, write
-from tests.support.page import browser_of
+from tests.support.forms import submit
+from tests.support.page import browser_of, part_of
 from tests.support.settling import settle
 from tests.support.wiki import change, page, wiki
 
@@ -25,8 +29,8 @@ async def test_an_admin_sees_what_goes_before_it_is_erased(tmp_path: Path) -> No
         await settle()
 
         await browser.send(f"/items/{item}/retract", sure="yes", trash="yes")
-        assert f"/items/{item}/restore" in (await browser.get("/trash?circle=aero"))[1]
-        assert f"/items/{said.id}/erase" in (await browser.send(f"/items/{item}/restore"))[1]
+        assert f"/items/{item}/untrash" in (await browser.get("/trash?circle=aero"))[1]
+        assert f"/items/{said.id}/erase" in (await browser.send(f"/items/{item}/untrash"))[1]
         assert "Nothing is in it" in (await browser.get("/trash?circle=aero"))[1]
 
         assert f"/items/{item}@1/erase" in (await browser.get(f"/items/{item}@1"))[1]
@@ -123,3 +127,62 @@ async def test_a_page_in_a_section_keeps_its_links_to_the_team(tmp_path: Path) -
         assert "cannot open" not in shown
         _, written = await browser.send("/write", to="board", text=f"See [this](pkn:{travel}).")
         assert travel in written and "may not be able to open" not in written
+
+
+def field_of(view: str, name: str) -> str:
+    return str(re.findall(f'name="{name}" value="(.+?)"', view)[0])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("audience", ["private", "trusted"])
+async def test_her_own_item_goes_to_her_trash_with_its_draft(tmp_path: Path, audience: str) -> None:
+    text = "# Letter\n\nDear Ben.\n"
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as browser:
+        item = (await ann.items.service.publish(PublishRequest(text=text, audience=audience))).item
+        await ann.items.remarks.comment(item, CommentRequest("Too short?"))
+        form = (await browser.get(f"/items/{item}/edit"))[1]
+        await submit(browser, form, text=f"{text}\nI resign.\n", later="1")
+        assert "Letter" in part_of((await browser.get("/drafts"))[1], "main").text_content()
+
+        assert "Only you can read it" in (await browser.send(f"/items/{item}/retract", sure="yes"))[1]
+        await settle(30)
+        assert "Letter" not in part_of((await browser.get("/drafts"))[1], "main").text_content()
+        assert f"/items/{item}/erase" in (await browser.get("/trash"))[1]
+
+        view = (await browser.send(f"/items/{item}/untrash"))[1]
+        if audience != "private":
+            assert "Ben" in part_of(view, "plan").text_content()
+            assert "Nothing is in it" not in (await browser.get("/trash"))[1]
+            view = (await browser.send(f"/items/{item}/untrash", shown=field_of(view, "shown")))[1]
+            await settle()
+            assert await text_of(ben, item) == text
+            assert "Before it was deleted" in (await browser.get(f"/items/{item}/history"))[1]
+        assert "Too short?" in view
+        assert "I resign." in (await browser.get(f"/items/{item}/edit"))[1]
+
+        await browser.send(f"/items/{item}/erase", sure="yes")
+        await settle(30)
+        assert "Letter" not in part_of((await browser.get("/drafts"))[1], "main").text_content()
+        assert not (await ann.items.service.list_items(ListFilter())).items
+
+
+@pytest.mark.slow
+async def test_her_folders_readers_lose_it_and_are_named_before_it_returns(tmp_path: Path) -> None:
+    async def titles(daemon: Daemon) -> list[str]:
+        await settle()
+        return sorted(item.title for item in (await daemon.items.service.list_items(ListFilter())).items)
+
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as browser:
+        for title, audience in ("Diary", "private"), ("Oven", "trusted"):
+            await ann.items.service.publish(
+                PublishRequest(text=f"# {title}\n", audience=audience, folder="home")
+            )
+        address = "/folder/trash?path=/home"
+        await browser.send(address, shown=field_of((await browser.get(address))[1], "shown"))
+        assert await titles(ann) == await titles(ben) == []
+
+        [key] = re.findall('name="key" value="(.+?)"', (await browser.get("/trash"))[1])
+        view = (await browser.send("/folder/restore", key=key))[1]
+        assert "Ben" in part_of(view, "plan").text_content() and await titles(ann) == []
+        await browser.send("/folder/restore", key=key, shown=field_of(view, "shown"))
+        assert (await titles(ann), await titles(ben)) == (["Diary", "Oven"], ["Oven"])

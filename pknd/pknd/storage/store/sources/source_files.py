@@ -15,11 +15,11 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.records.items.links import LINKS_TO_ITEM
 from pknd.storage.store.records.items.states import STATE_OF_ITEM
 from pknd.storage.store.rows import insert_rows
-from pknd.storage.store.settings import DOUBTED_SOURCE, RETRACTED_SOURCE, Setting
+from pknd.storage.store.settings import DOUBTED_SOURCE, RETRACTED_SOURCE, TRASHED_SOURCES, Setting
 from pknd.storage.store.sources.deleted_files import forget_deleted_file
 from pknd.storage.store.sources.former_items import forget_former_item, remember_former_items
 from pknd.storage.store.sources.imports import forget_imported
-from pknd.storage.store.sources.standalone import forget_standalone
+from pknd.storage.store.sources.standalone import forget_standalone, is_standalone, mark_standalone
 
 # Size of the hashes that mark retracted files. Only hashes are stored, since path and text must be erased.
 _MARK_HASH_BYTES = 16
@@ -202,10 +202,29 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
             mark.put(db, b"")
         _path_mark(source.path).of(item).put(db, b"")
     db.execute("DELETE FROM source WHERE item = ?", (item,))
+    TRASHED_SOURCES.of(item).remove(db)
     forget_deleted_file(db, item)
     forget_former_item(db, item)
     forget_standalone(db, item)
     forget_imported(db, item, {source.path for source in sources})
+
+
+def set_sources_aside(db: sqlite3.Connection, item: Cid) -> None:
+    """Treat the files of an item in the user's trash as retracted, until `take_sources_back` is called."""
+    if rows := db.execute(f"SELECT {_COLUMNS} FROM source WHERE item = ?", (item,)).fetchall():  # noqa: S608
+        was_standalone = is_standalone(db, item)
+        forget_sources(db, item)
+        TRASHED_SOURCES.of(item).put(db, rows)
+        if was_standalone:
+            mark_standalone(db, item)
+
+
+def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
+    """Bind a restored item to its files again, except those that have become other items meanwhile."""
+    if rows := TRASHED_SOURCES.of(item).get(db):
+        TRASHED_SOURCES.of(item).remove(db)
+        db.executemany(f"INSERT OR IGNORE INTO source ({_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?)", rows)  # noqa: S608
+        put_sources(db, sources_of(db, item))
 
 
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:

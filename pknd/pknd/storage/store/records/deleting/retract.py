@@ -34,7 +34,7 @@ from pknd.storage.store.records.items.versions import refresh_item, refresh_stal
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.sync.past import set_item_past
 from pknd.storage.store.settings import OWNER
-from pknd.storage.store.sources.source_files import forget_sources
+from pknd.storage.store.sources.source_files import forget_sources, take_sources_back
 
 
 def retraction_against(db: sqlite3.Connection, item: Cid, author: AuthorId) -> Cid | None:
@@ -153,6 +153,7 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
             "UPDATE retracted_record SET retraction = ? WHERE retraction = ?", (other_id, retraction.id)
         )
     if is_withdrawal(db, retraction):
+        take_sources_back(db, retraction.item_id)
         refresh_withdrawn(db, retraction.item_id)
 
 

@@ -26,7 +26,8 @@ def withdrawal_of(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 def own_trash(db: sqlite3.Connection) -> list[ItemState]:
     """List the items that are waiting for their erasure, without the attachments that go with them."""
-    rows = db.execute("SELECT item FROM item_state WHERE circle IS NULL AND trashed NOT NULL").fetchall()
+    query = "SELECT item FROM item_state WHERE circle IS NULL AND trashed NOT NULL AND NOT along"
+    rows = db.execute(query).fetchall()
     return [state for (item,) in rows if (state := state_of(db, item)).is_in_own_trash]
 
 

@@ -45,9 +45,9 @@ _SORT_IGNORED_CHARS_PATTERN = re.compile("[\x00-\x1f\u0300-\u036f]")
 _INSERT_ITEM_STATE_SQL = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
     " picture, attached, trashed, ended, head_author, head_time, head_received, head_is_file, is_blank,"
-    " batch, batch_record, state)"
+    " along, batch, batch_record, state)"
 )
-_COLUMN_COUNT = 22
+_COLUMN_COUNT = 23
 _IMPORT_ACTION = b"i"
 _TRASH_ACTION = b"t"
 _RESTORE_ACTION = b"r"
@@ -285,13 +285,14 @@ def _state_columns(rowid: int, state: ItemState, lead: Record, received: int) ->
         path is not None,
         _has_media_type(item, "image/"),
         state.is_attached and not _is_page_of_site(item),
-        state.trash.time if state.is_trashed and not (state.ended or state.trash.is_along) else None,
+        state.trash.time if state.is_trashed and not state.ended else None,
         state.ended,
         lead.author,
         lead.time,
         received,
         lead.kind == "file",
         item.name == BLANK_FRONT_NAME and folder not in (None, TOP) and is_empty,
+        state.trash.is_along,
     )
 
 
