@@ -385,6 +385,10 @@ def valid_records() -> list[tuple[str, Record]]:
                 }
             ),
         ),
+        (
+            "a withdrawal into the own trash",
+            _raw({"kind": "retraction", "item": CidLink(first.id), "restorable": True}),
+        ),
     ]
 
 
