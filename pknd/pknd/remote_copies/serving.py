@@ -54,12 +54,13 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
     copy = copy_of(db, item)
     main_version = current.record if current and current.head else redirect_notice_of(db, item)
     records = []
-    if main_version:
+    if main_version and not state_of(db, item).is_withdrawn:
         if not _may_serve(main_version, copy, authors) or past_among(db, [main_version.id]):
             return []
         records.append(main_version)
     rows = db.execute(
-        f"{_SELECT_PUBLIC_BLOCKS_SQL} item = ? AND +kind IN {ITEM_STATUS_KINDS} ORDER BY time DESC LIMIT ?",
+        f"{_SELECT_PUBLIC_BLOCKS_SQL} item = ? AND +kind IN {ITEM_STATUS_KINDS} AND NOT past"
+        " ORDER BY time DESC LIMIT ?",
         (item, _MAX_RECORDS_PER_KIND),
     )
     return records + [decode_stored(block) for (block,) in rows]

@@ -24,6 +24,7 @@ from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_ma
 from pknd.storage.store.records.admission.ingest import IngestOutcome, IngestStatus, ingest
 from pknd.storage.store.records.admission.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.admission.removed_devices import removed_at
+from pknd.storage.store.records.items.own_trash import is_of_withdrawn_item
 
 
 class RecordRefused(DomainError):
@@ -123,4 +124,5 @@ class OwnRecords:
         if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
             problem = f"the store refused your {sealed.cited_record.kind}: {outcome.reason or outcome.status}"
             raise RecordRefused(ErrorCode.CONFLICT, problem, "check this computer's clock")
-        self.to_announce.append(sealed.record)
+        if not is_of_withdrawn_item(self._db, sealed.cited_record):
+            self.to_announce.append(sealed.record)

@@ -144,6 +144,16 @@ def test_a_friends_edit_and_comment_go_and_come_back_with_it(anna, bea):
         assert set(person.pkn("show", linking)["targets"].values()) == {restored}
 
 
+def test_a_renamed_folder_tells_the_former_readers_nothing(anna, bea):
+    item = anna.publish(NOTE, "--to", "public", "--folder", "kitchen")
+    anna.publish("# Hob\n", "--to", "private", "--folder", "kitchen")
+    anna.pkn("retract", item, "--yes")
+    anna.pkn("move", "kitchen/", "galley")
+    settle()
+    assert kinds_held(bea) == {"retraction"}
+    assert anna.pkn("show", restore(anna, item))["folder"] == "/galley"
+
+
 def test_a_private_item_comes_back_as_it_was(anna, tmp_path):
     item = note_with_picture(anna, tmp_path / "notes", "private")
     anna.pkn("edit", item, "--title", "Stove")

@@ -23,9 +23,15 @@ from pkn_protocol.records.drops import is_bridge
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Body, Record, Retraction, Unknown
+from pkn_protocol.records.model import ABOUT_KINDS, Body, Record, Retraction, Unknown
 from pkn_protocol.records.reader_sets import is_reader_set
-from pkn_protocol.records.recognised import RecognisedPart, recognition_kind_of, split_to_fit, write_part
+from pkn_protocol.records.recognised import (
+    RecognisedPart,
+    is_recognised_part,
+    recognition_kind_of,
+    split_to_fit,
+    write_part,
+)
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.saved_pages import SavedPage, encode_saved_page
 from pkn_protocol.values import value_class
@@ -197,7 +203,8 @@ class WriteChecks:
         for check in preconditions:
             check(self._db)
         audience = record.audience or PUBLIC
-        if record.item is not None and record.kind not in (DROP, "retraction"):
+        is_written = record.is_item or record.kind in ABOUT_KINDS
+        if record.item and is_written and not (is_move_notice(record) or is_recognised_part(record)):
             _check_not_deleted(self._db, record)
         if name_in(audience) is None:
             return  # Only a named circle has roles.
@@ -399,15 +406,14 @@ def check_writable(view: PeopleView, audience: str) -> None:
 
 
 def _check_not_deleted(db: sqlite3.Connection, record: Record) -> None:
-    """Refuse to edit an item in the user's trash, or to tell its former readers anything about it."""
+    """Refuse to edit or discuss an item in the user's trash, and to edit its history once it is restored."""
     state = state_of(db, record.item_id)
-    is_edit = record.is_item and state.is_in_own_trash and not is_move_notice(record)
-    if is_edit or (state.is_withdrawn and record.audience != PRIVATE):
-        if not state.heads:
-            problem = "this is from before the item was deleted, and only you can read it"
-            raise DomainError(ErrorCode.CONFLICT, problem, "write on the restored item")
+    if state.is_in_own_trash:
         next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", next_step)
+    if state.is_withdrawn and record.is_item:
+        problem = "this version is from before the item was deleted"
+        raise DomainError(ErrorCode.CONFLICT, problem, "copy its text into the restored item")
 
 
 def _not_a_member_error(audience: str) -> DomainError:

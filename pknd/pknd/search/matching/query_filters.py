@@ -23,6 +23,7 @@ from pknd.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.deleting.retract import retraction_against, retraction_of
+from pknd.storage.store.records.items.own_trash import withdrawal_of
 from pknd.storage.store.records.lookup import ItemFilter
 
 
@@ -97,6 +98,7 @@ def find_obsolete_ids(db: sqlite3.Connection, records: Iterable[Record]) -> set[
         for record in records
         if retraction_of(db, record.id) is not None
         or retraction_against(db, record.item_id, record.author) is not None
+        or withdrawal_of(db, record.item_id) is not None
         or _is_replaced(db, record)
     }
 

@@ -205,14 +205,14 @@ def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) 
 
 
 def is_deleted(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether an item was retracted or erased, and so has lost its comments."""
-    return is_retracted(db, item) or state_of(db, item).ended is not None
+    """Tell whether an item was retracted or erased, and so its readers have lost its comments."""
+    return is_retracted(db, item) or (state := state_of(db, item)).is_withdrawn or state.ended is not None
 
 
 def has_ended(db: sqlite3.Connection, item: Cid, version: Cid | None = None) -> bool:
     """Tell whether an item, or one version of it, was permanently taken from its readers.
 
-    Moving an item to the trash does not end it.
+    Moving an item to a team's trash does not end it.
     """
     is_dropped = version is not None and version in dropped_versions(db, item)
     return is_dropped or is_deleted(db, item) or replacement_of(db, item) is not None

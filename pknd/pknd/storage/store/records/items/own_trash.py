@@ -24,6 +24,12 @@ def withdrawal_of(db: sqlite3.Connection, item: Cid) -> Record | None:
     return None if row is None else decode_stored(row[0])
 
 
+def is_of_withdrawn_item(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a record is for readers who have lost its item, and so must reach none of them."""
+    is_for_readers = record.audience != "private" and record.kind != "retraction"
+    return record.item is not None and is_for_readers and withdrawal_of(db, record.item) is not None
+
+
 def own_trash(db: sqlite3.Connection) -> list[ItemState]:
     """List the items that are waiting for their erasure, without the attachments that go with them."""
     query = "SELECT item FROM item_state WHERE circle IS NULL AND trashed NOT NULL AND NOT along"
