@@ -419,7 +419,8 @@ class Items:
                 if state.is_withdrawn:
                     next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
                     raise DomainError(ErrorCode.WIDENS, "its readers would get it again", next_step)
-                states = (state, *trashed_attachments(db, [state.item]))
+                files = trashed_attachments(db, [state.item])
+                states = (state, *(file for file in files if not file.is_withdrawn))
                 return (
                     target,
                     final_request,

@@ -75,7 +75,15 @@ class OwnTrash:
             raise DomainError(ErrorCode.CONFLICT, problem, "restore it, and then change them")
         if request.dry_run:
             return Restored()
-        return Restored((), await self._items.edit(cid_text(state.item), EditRequest(restore=True)))
+        published = await self._items.edit(cid_text(state.item), EditRequest(restore=True))
+        await self._restore_attachments([state.item] if state.is_in_own_trash else [])
+        return Restored((), published)
+
+    async def _restore_attachments(self, items: Sequence[Cid]) -> None:
+        """Restore those files of private items that had readers, for the user alone."""
+        for file in await self._env.store.read(partial(trashed_attachments, items=items)):
+            if file.is_withdrawn:
+                await self._changer.restore(file.item, PRIVATE, RestoreRequest())
 
     async def trash_folder(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
         """Move a folder's items into the trash that each has. Yield progress, and each item that stays."""
@@ -121,8 +129,10 @@ class OwnTrash:
         withdrawn = await self._find_withdrawn(items)
         others = sorted(set(items).difference(state.item for state in withdrawn))
         attachments = await self._env.store.read(partial(trashed_attachments, items=others))
-        async for step in self._folders.restore([*others, *(file.item for file in attachments)]):
+        private_files = (file.item for file in attachments if not file.is_withdrawn)
+        async for step in self._folders.restore([*others, *private_files]):
             yield step
+        await self._restore_attachments(others)
         for number, state in enumerate(withdrawn, len(others)):
             yield Progress(number, len(items))
             try:

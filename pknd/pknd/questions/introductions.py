@@ -35,6 +35,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.social.wiring import SocialServices
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.items.own_trash import is_of_withdrawn_item
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import OFFERED_TEAM
 from pknd.storage.store.social.invitations import mark_team_of_two, saved_invitations
@@ -93,7 +94,7 @@ class Introductions:
 
     async def run(self) -> None:
         """Keep deleting the teams of offers that expired or were withdrawn."""
-        changed = self._env.store.changes.wakeup(Topic.REMOVALS)
+        changed = self._env.store.changes.wakeup(Topic.REMOVALS, Topic.OWN_TRASH)
         while True:
             await self._env.store.pause.wait()
             await self._clean_up_ended_offers()
@@ -195,7 +196,8 @@ class Introductions:
                 ended[team] = []
                 continue
             has_expired = links[0].content.expires <= self._env.now()
-            if has_expired or not get_record(db, Cid(note)):
+            offer = get_record(db, Cid(note))
+            if has_expired or offer is None or is_of_withdrawn_item(db, offer.record):
                 ended[team] = [links[0].number]
         return ended
 

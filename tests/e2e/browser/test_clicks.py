@@ -193,7 +193,7 @@ def test_back_shows_no_erased_page(whole_chromium: Browser, anna: InsideNode) ->
     page.goto(page.url.replace(item, note))
     page.locator("#places").get_by_role("link", name="My notes").click()
     expect(page).to_have_url(re.compile("/people/"))
-    anna.pkn("retract", note, "--yes")
+    anna.pkn("erase", note, "--yes")
     page.go_back()
     expect(page.locator("main")).to_contain_text("deleted")
     assert "zebra" not in page.content()

@@ -65,8 +65,10 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
         page.locator("#text").fill("By boat.")
         expect(page.get_by_text("Draft", exact=True)).to_be_visible()
         anna.pkn("retract", item, "--yes")
-        expect(page.get_by_text("Your own words are in this private note")).to_be_visible()
-        expect(page.locator("#note")).to_contain_text("By boat")
+        assert not anna.titles("boat")
+        anna.pkn("trash", "restore", item, "--yes")
+        page.goto(address)
+        expect(page.locator("#text")).to_have_value("By boat.")
 
 
 def test_enter_takes_only_a_completion_of_the_typed_words(chromium: Browser, tmp_path: Path) -> None:

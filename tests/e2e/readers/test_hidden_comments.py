@@ -69,7 +69,7 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
 
         anna.pkn("retract", said["id"], "--yes")
         assert anna.files_with(b"qqsaid") == []
-        anna.pkn("retract", offer, "--yes")
+        anna.pkn("erase", offer, "--yes")
         assert anna.files_with(b"qqless") == []
 
 

@@ -166,13 +166,13 @@ def _protecting_notes(
 
 
 def trashed_attachments(db: sqlite3.Connection, items: Iterable[Cid]) -> list[ItemState]:
-    """List the private files that have gone into the user's trash with these items."""
+    """List the files that have gone into the user's trash with these items."""
     found: dict[Cid, ItemState] = {}
     queue = list(items)
     while queue:
         for cid in {cid for old in stored_versions(db, queue.pop()) for cid in linked_ids(db, old.record)}:
             state = state_of(db, current_item_id(db, cid))
-            if state.item not in found and _is_trashed_along(state) and not state.is_withdrawn:
+            if state.item not in found and _is_trashed_along(state):
                 found[state.item] = state
                 queue.append(state.item)
     return list(found.values())

@@ -56,7 +56,12 @@ async def trash(browser: Browser, folder: str = HR) -> None:
 
 
 async def restore(browser: Browser) -> None:
-    assert (await browser.send("/folder/restore", key=await value(browser, "/trash", "key")))[0] == 200
+    key = await value(browser, "/trash", "key")
+    status, view = await browser.send("/folder/restore", key=key)
+    if "Share it again?" in view:
+        [shown] = re.findall('name="shown" value="(.*?)"', view)
+        status, _ = await browser.send("/folder/restore", key=key, shown=shown)
+    assert status == 200
     await settle()
 
 
@@ -89,7 +94,7 @@ async def test_a_folder_is_made_trashed_and_restored_in_each_kind_of_tree(tmp_pa
                 assert (await browser.send(f"/folder/new?{tree}", name=name))[0] == 422
             plan = await add(ann, "Plan", "Q1-Q2 #private/deep", to=circle or "trusted")
             await trash(browser, f"{tree}&path=/Q1-Q2 %23private")
-            assert not await titles(reader, circle) and (await seen(ben.daemon, plan)).trashed
+            assert not await titles(reader, circle) and (await seen(reader.daemon, plan)).trashed
             assert "Q1/Q2 #private</bdi>" in (await browser.get("/trash"))[1]
             assert "Bring it back" in (await browser.get(f"/items/{plan}"))[1]
             await restore(browser)
@@ -189,7 +194,7 @@ async def test_own_notes_are_in_the_trash_of_both_machines_until_they_are_delete
         recipe = await add(ann, "Recipe", kind=Kind.NOTE, to="public")
         await trash(browser, "path=/hr")
         assert not await titles(laptop, None)
-        await browser.send(f"/items/{recipe}/retract", sure="yes")
+        await browser.send(f"/items/{recipe}/erase", sure="yes")
         await restore(browser)
         assert await titles(laptop, None) == {"Diary"}
         await trash(browser, "path=/hr")

@@ -211,12 +211,14 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 
 def set_sources_aside(db: sqlite3.Connection, item: Cid) -> None:
     """Treat the files of an item in the user's trash as retracted, until `take_sources_back` is called."""
-    if rows := db.execute(f"SELECT {_COLUMNS} FROM source WHERE item = ?", (item,)).fetchall():  # noqa: S608
-        was_standalone = is_standalone(db, item)
-        forget_sources(db, item)
+    rows = db.execute(f"SELECT {_COLUMNS} FROM source WHERE item = ?", (item,)).fetchall()  # noqa: S608
+    rows += TRASHED_SOURCES.of(item).get(db) or ()
+    was_standalone = is_standalone(db, item)
+    forget_sources(db, item)
+    if rows:
         TRASHED_SOURCES.of(item).put(db, rows)
-        if was_standalone:
-            mark_standalone(db, item)
+    if was_standalone:
+        mark_standalone(db, item)
 
 
 def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
