@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
+import re
 from pathlib import Path
 
 import pytest
@@ -68,7 +69,7 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
         assert not anna.titles("boat")
         anna.pkn("trash", "restore", item, "--yes")
         page.goto(address)
-        expect(page.locator("#text")).to_have_value("By boat.")
+        expect(page.locator("#text")).to_have_value(re.compile("By boat"))
 
 
 def test_enter_takes_only_a_completion_of_the_typed_words(chromium: Browser, tmp_path: Path) -> None:

@@ -284,7 +284,7 @@ def test_vectors_outlast_the_daemon_and_are_erased_with_their_item(tmp_path: Pat
                 assert ("Vacation" in str(asyncio.run(tools.call_tool(tool, {name: DAYS_OFF})))) == private
         [(vector,)] = node.asked_of_disk("SELECT vectors FROM embedding ORDER BY doc LIMIT 1")
         assert node.files_with(vector[:32])
-        node.pkn("retract", vacation, "--yes")
+        node.pkn("erase", vacation, "--yes")
         # A repair and a restore keep the files that they replace.
         assert event != "kill" or node.files_with(vector[:32]) == []
 
