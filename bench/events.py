@@ -59,8 +59,8 @@ def events(anna: AnyNode, bruno: AnyNode) -> Iterator[tuple[str, Callable[[], ob
     yield "a new team", act("team", "new", "garden", "Anna")
     yield "a team's page", act("publish", "-", "--to", "garden", "--kind", "page", text=f"# Beds\n\n{text}")
     yield "its edit", act("edit", "Beds", "--append", "Leeks")
-    yield "deleting a note and overwriting its traces", act("retract", old[2], "--yes")
-    yield "deleting another note soon after", act("retract", old[3], "--yes")
+    yield "deleting a note and overwriting its traces", act("erase", old[2], "--yes")
+    yield "deleting another note soon after", act("erase", old[3], "--yes")
 
 
 def _reconnect(node: AnyNode) -> None:
