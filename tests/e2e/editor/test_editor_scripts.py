@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
+from pkn_protocol.records.ids import parse_cid
 from tests.support.chromium import PASTE, Visit, go, slow_daemon
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running, wait_for
@@ -67,7 +68,11 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
         expect(page.get_by_text("Draft", exact=True)).to_be_visible()
         anna.pkn("retract", item, "--yes")
         assert not anna.titles("boat")
-        anna.pkn("trash", "restore", item, "--yes")
+        [restored] = anna.pkn("trash", "restore", item, "--yes")["items"]
+        wait_for(
+            "the draft to follow",
+            lambda: anna.asked_of_disk("SELECT item FROM private_draft") == [(parse_cid(restored["item"]),)],
+        )
         page.goto(address)
         expect(page.locator("#text")).to_have_value(re.compile("By boat"))
 
