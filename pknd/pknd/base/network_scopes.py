@@ -52,5 +52,10 @@ def scope_of_host(host: str, intranet: tuple[str, ...] = ()) -> NetworkScope:
         name = host.rstrip(".").lower()
     if name == "localhost" or name.endswith(".localhost"):
         return NetworkScope.THIS_MACHINE
-    is_local = any(f".{name}".endswith(f".{domain}") for domain in (*_LOCAL_DOMAINS, *intranet))
+    is_local = is_in_domains(name, (*_LOCAL_DOMAINS, *intranet))
     return NetworkScope.PRIVATE_NETWORK if is_local or "." not in name else NetworkScope.INTERNET
+
+
+def is_in_domains(host: str, domains: tuple[str, ...]) -> bool:
+    name = host.rstrip(".").lower()
+    return any(f".{name}".endswith(f".{domain}") for domain in domains)

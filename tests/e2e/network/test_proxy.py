@@ -209,15 +209,16 @@ async def test_local_and_excepted_addresses_stay_direct(dns, monkeypatch, addres
     monkeypatch.setenv("no_proxy", ".near.example")
     monkeypatch.setenv("all_proxy", address)
     settings = {"intranet": "firm.example", **choice}
-    local = ("127.0.0.1", "192.168.1.5", "100.64.0.7", "fe80::1%2", "desk", "desk.local", "a.firm.example")
+    local = ("127.0.0.1", "192.168.1.5", "100.64.0.7", "fe80::1%2", "localhost", "a.firm.example")
     for host in (*local, "a.near.example", "a.example\r\nX: y"):
         assert await direct_part(host, **settings) is Direct.ONLY, host
     for host in (NAME, "203.0.113.5", "2001:db8::1"):
         assert await direct_part(host, **settings) is rule, host
     for traffic in (Traffic.WEB, Traffic.MODEL):
         assert await direct_part(NAME, traffic, **settings) is Direct.NEVER
-    dns.append("10.0.0.7")
-    assert await direct_part(NAME, **settings) is Direct.ONLY
+    for host in (NAME, "desk", "desk.local"):
+        dns[:] = ["10.0.0.7"]
+        assert await direct_part(host, **settings) is Direct.ONLY, host
 
 
 @pytest.mark.parametrize("traffic", Traffic)
@@ -235,3 +236,34 @@ async def test_an_onion_name_never_goes_to_dns(dns, traffic, setting):
     dns.append("127.0.0.1")
     assert await direct_part("a" * 56 + ".Onion.", traffic, proxy=setting) is Direct.NEVER
     assert dns
+
+
+@pytest.mark.parametrize("traffic", [Traffic.PEER, Traffic.WEB])
+@pytest.mark.parametrize(
+    ("host", "addresses", "is_direct"),
+    [
+        (NAME, ["64:ff9b::808:808"], False),
+        (NAME, ["2002:808:808::1"], False),
+        ("134744072", ["8.8.8.8"], False),
+        ("nas.lan", ["192.168.1.2", "8.8.8.8"], False),
+        ("wiki.corp", [], False),
+        ("nas.lan", ["192.168.1.2"], True),
+        ("wiki.firm.example", ["8.8.8.8"], True),
+    ],
+)
+async def test_a_set_proxy_judges_a_name_by_its_addresses(traffic, host, addresses, is_direct):
+    async def resolve(name):
+        return addresses
+
+    settings = RouteSettings("http://127.0.0.1:3128", intranet=("firm.example",))
+    route = await RouteChooser(lambda: settings, resolve=resolve).choose(traffic, host, 443)
+    assert (route.direct is not Direct.NEVER) == is_direct
+
+
+async def test_the_systems_exceptions_do_not_apply_to_a_set_proxy(monkeypatch):
+    monkeypatch.setattr("pknd.formats.http_client.routes.proxy_bypass", lambda host: True)
+    monkeypatch.setenv("https_proxy", "127.0.0.1:3128")
+    assert await direct_part(NAME, proxy="system") is Direct.ONLY
+    assert await direct_part(NAME, proxy="http://127.0.0.1:3128") is Direct.NEVER
+    monkeypatch.setenv("no_proxy", NAME)
+    assert await direct_part(NAME, proxy="http://127.0.0.1:3128") is Direct.ONLY

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import field, replace
 from enum import Enum, auto
-from urllib.request import getproxies, proxy_bypass
+from urllib.request import getproxies, proxy_bypass, proxy_bypass_environment  # type: ignore[attr-defined]
 
 from cachetools import LRUCache
 from yarl import URL
@@ -18,7 +18,7 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.reach.onions import is_onion
 from pkn_protocol.values import value_class
-from pknd.base.network_scopes import NetworkScope, scope_of_host, scope_of_ip
+from pknd.base.network_scopes import NetworkScope, is_in_domains, scope_of_host, scope_of_ip
 
 HTTP_SCHEMES = ("http", "https")
 SOCKS_SCHEMES = ("socks5", "socks5h")
@@ -116,8 +116,7 @@ class RouteChooser:
         """Decide whether a host is reached through a proxy, directly, or by both in turn."""
         settings = self.settings()
         direct_route = RouteChoice(host, port)
-        is_local = scope_of_host(host, settings.intranet) is not NetworkScope.INTERNET and not is_public(host)
-        if traffic is Traffic.PEER and is_local:
+        if traffic is Traffic.PEER and _is_local_without_lookup(host, settings):
             return direct_route
         route = await _route_through_proxy(host, port, scheme, settings.proxy)
         if is_onion(host):
@@ -135,7 +134,7 @@ class RouteChooser:
         """Complete the route through the proxy. Return None if the host's name leads to local addresses."""
         addresses = await self._look_up(route.host, _PEER_DNS_SECONDS)
         public_addresses = [address for address in addresses if is_public(address)]
-        if addresses and not public_addresses:
+        if addresses and all(map(_is_local_address, addresses)):
             return None
         direct = Direct.FALLBACK if settings.allows_bypass else Direct.NEVER
         return replace(route, direct=direct, address=next(iter(public_addresses), ""))
@@ -148,8 +147,9 @@ class RouteChooser:
         scope = max([name_scope, *address_scopes])
         if scope is NetworkScope.INTERNET:
             return route
-        if name_scope is NetworkScope.INTERNET and NetworkScope.INTERNET in address_scopes:
-            # The name also has a public address, which a direct connection might use.
+        may_be_public = not addresses or NetworkScope.INTERNET in address_scopes
+        if may_be_public and not _is_local_without_lookup(route.host, settings):
+            # A direct connection might use a public address of this name.
             return replace(route, scope=scope)
         if route.proxy is None:
             return None
@@ -186,6 +186,21 @@ class RouteChooser:
         return [AlertKind.PROXY_BYPASSED.note(text)]
 
 
+def _is_local_address(address: str) -> bool:
+    # `is_public` alone misses NAT64 and 6to4 addresses, which lead to the internet too.
+    return scope_of_ip(address) is not NetworkScope.INTERNET and not is_public(address)
+
+
+def _is_local_without_lookup(host: str, settings: RouteSettings) -> bool:
+    """Tell whether a host counts as local, wherever its name leads."""
+    with suppress(ValueError):
+        return _is_local_address(host)
+    if settings.allows_bypass:
+        return scope_of_host(host, settings.intranet) is not NetworkScope.INTERNET
+    # A name that only looks local, such as `nas.lan` or `134744072`, may lead to the internet.
+    return host == "localhost" or is_in_domains(host, settings.intranet)
+
+
 async def _route_through_proxy(host: str, port: int, scheme: str, setting: str) -> RouteChoice | None:
     """Return a route that uses only the proxy, or None if the user has no proxy for this host."""
     if setting == "off":
@@ -206,7 +221,9 @@ async def _route_through_proxy(host: str, port: int, scheme: str, setting: str) 
 
 def _proxy_for(url: URL, setting: str) -> URL | None:
     """Return the proxy of the setting or the system, unless `no_proxy` exempts the URL. The call blocks."""
-    if proxy_bypass(url.host_port_subcomponent or ""):
+    # The exceptions in the settings of macOS and Windows belong to the system's proxy.
+    is_exempt = proxy_bypass if setting == "system" else proxy_bypass_environment
+    if is_exempt(url.host_port_subcomponent or ""):
         return None
     if setting == "system":
         return _system_proxy(url.scheme)
