@@ -25,7 +25,10 @@ _LINES_RESERVED_BESIDE_QR = 5
 def _invite_command(invitation: Invitation) -> str:
     if invitation.circle is None:
         return typed("device invite" if invitation.kind == "device" else "invite")
-    return typed("invite --team {} --reader" if invitation.reader else "invite --team {}", invitation.circle)
+    options = " --reader" if invitation.reader else ""
+    if invitation.uses > 1:
+        options += f" --uses {invitation.uses}"
+    return typed("invite --team {}" + options, invitation.circle)
 
 
 def ways_to_guest(invitation: Invitation) -> list[str]:

@@ -649,8 +649,8 @@ class NetworkServices:
         self.dialer.wake()
 
     async def _on_people_changed(self) -> None:
-        self.joining.retry_waiting()
         """Adjust the connections and the sync to a change of trust or membership."""
+        self.joining.retry_waiting()
         await self.sync.on_people_changed()
         await self.recovery_writer.on_people_changed(self._people.view)
         # A person who was blocked until now was refused, and would dial again only minutes later.

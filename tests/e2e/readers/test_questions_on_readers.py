@@ -75,6 +75,7 @@ OTHERS_ON_READERS = {
     "commands.query._ask_to_search_teams": "the team gets no search",
     "commands.team._ask_about_past": "the newcomer gets no earlier page",
     "commands.trash.restore": "refused",
+    "commands.team.admit": "refused",
     "commenting._confirm": "the remark is not passed on",
     "commenting.ask_consent_to_tell": "nobody is told",
     "commenting.send_remark": "refused",

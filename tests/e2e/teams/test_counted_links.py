@@ -72,9 +72,11 @@ def test_further_guests_wait_and_are_admitted_or_refused(tmp_path):
         assert bea.run("team", "admit", "works", id_of(sam)).returncode == 1
         # Anybody can call herself Sam.
         assert anna.run("team", "admit", "works", "Sam").returncode == 1
+        unasked = anna.run("team", "admit", "works", "--all")
+        assert unasked.returncode == 1 and "--yes" in unasked.stderr and waiting(anna) == ["Sam", "Tom"]
 
         anna.pkn("team", "refuse", "works", id_of(sam)[12:22])
-        anna.pkn("team", "admit", "works", "--all")
+        anna.pkn("team", "admit", "works", "--all", "--yes")
         settle(RETRY_SECONDS)
         assert reads(tom) and tom.pkn("team", "show", "works")["reader"] and tom.pkn("join")["joins"] == []
         assert REFUSED in sam.pkn("join")["joins"][0]["ended"]
@@ -129,6 +131,54 @@ def test_a_request_outlasts_its_link_but_not_a_withdrawal(tmp_path, monkeypatch)
         assert reads(sam) and waiting(anna) == [] and tom.pkn("join")["joins"][0]["ended"]
 
 
+def test_a_guest_waits_across_a_restart_until_a_removal_ends_her_expired_link(tmp_path):
+    anna, bea, sam = everybody = people(tmp_path, "Anna", "Bea", "Sam")
+    anna.listen = f"127.0.0.1:{free_ports(1)[0]}"
+    with running(*everybody):
+        found(anna)
+        link = link_of(anna)
+        for guest in (bea, sam):
+            guest.pkn("join", link)
+    for person in everybody:
+        person.inside.offset += 9 * DAY_MS
+    with running(sam):
+        assert WAITS in read_view(sam, "/circles").text_content()
+        with running(anna):
+            anna.pkn("team", "remove", "works", id_of(bea), "--yes")
+            settle(RETRY_SECONDS)
+            assert waiting(anna) == [] and "no longer works" in sam.pkn("join")["joins"][0]["ended"]
+
+
+def test_a_host_that_is_not_visible_answers_a_guest_after_the_links_expiry(tmp_path):
+    anna, bea, sam, tom = everybody = people(tmp_path, "Anna", "Bea", "Sam", "Tom")
+    anna.listen = f"127.0.0.1:{free_ports(1)[0]}"
+    with running(*everybody):
+        anna.pkn("config", "set", "hidden", "true")
+        found(anna)
+        bea.pkn("join", link := link_of(anna))
+        assert all(guest.pkn("join", link)["awaits_admin"] for guest in (sam, tom))
+    for person in everybody:
+        person.inside.offset += 9 * DAY_MS
+    with running(anna, sam, tom):
+        settle(RETRY_SECONDS)
+        anna.pkn("team", "refuse", "works", id_of(sam))
+        anna.pkn("team", "admit", "works", id_of(tom))
+        settle(RETRY_SECONDS)
+        assert reads(tom) and tom.pkn("join")["joins"] == []
+        assert REFUSED in sam.pkn("join")["joins"][0]["ended"]
+
+
+def test_one_refusal_answers_a_guest_who_waits_by_two_links(tmp_path):
+    anna, bea, carla, sam = everybody = people(tmp_path, "Anna", "Bea", "Carla", "Sam")
+    with running(*everybody):
+        found(anna)
+        for first in (bea, carla):
+            first.pkn("join", link := link_of(anna))
+            assert sam.pkn("join", link)["awaits_admin"]
+        anna.pkn("team", "refuse", "works", id_of(sam))
+        assert waiting(anna) == []
+
+
 def test_her_server_counts_and_her_laptop_decides(tmp_path):
     anna, bea, carla, sam = people(tmp_path, "Anna", "Bea", "Carla", "Sam")
     with awake(anna):
@@ -146,7 +196,7 @@ def test_her_server_counts_and_her_laptop_decides(tmp_path):
             assert states == ["joined", "joined", "trying"]
         with awake(anna):
             assert waiting(anna) == ["Sam"]
-            anna.pkn("team", "admit", "works", "--all")
+            anna.pkn("team", "admit", "works", "--all", "--yes")
         with awake(sam):
             assert reads(sam)
 
@@ -243,7 +293,7 @@ def test_an_old_admin_admits_nobody_and_an_old_guest_waits(tmp_path):
             otto.pkn("join", used)
             anna.pkn("team", "admin", "works", "Otto")
             assert olga.run("join", used).returncode == 1 and waiting(anna) == ["Olga"]
-            anna.pkn("team", "admit", "works", "--all")
+            anna.pkn("team", "admit", "works", "--all", "--yes")
             wait_for("Olga to read", lambda: reads(olga))
             link = link_of(anna)
         bea.connect(otto)

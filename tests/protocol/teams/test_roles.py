@@ -115,6 +115,28 @@ def test_only_admins_count_links_and_record_guests() -> None:
     assert not anna.team.waiting_guests(0) and anna.team.uses_left(key) == 1
 
 
+@pytest.mark.parametrize("unaware", ["promotion", "role", "removal"])
+@pytest.mark.parametrize("answer", [Add, Remove])
+def test_only_an_admin_who_knows_all_seats_of_a_link_decides_on_its_surplus(
+    unaware: str, answer: type[Add | Remove]
+) -> None:
+    anna, bruno = founded("AB", admins="AB")
+    key, dario, sam = b"k" * 32, Machine("D").person, Machine("C").person
+    write(anna, CountedLink(key, 9, 1))
+    bruno.log = anna.log
+    acts: dict[str, Act] = {
+        "promotion": Add(dario, admin=True),
+        "role": Add(dario, role="reader"),
+        "removal": Remove(dario),
+    }
+    write(anna, Add(dario, link=key), acts[unaware])
+    write(bruno, Add(sam, link=key))
+    anna.log = anna.log.extended(bruno.log.changes)
+    assert anna.team.surplus == ({sam} if unaware == "removal" else {dario, sam})
+    write(anna, answer(sam))
+    assert not anna.team.surplus
+
+
 def test_only_admins_make_links_for_readers_and_sections_and_a_continuation_keeps_both() -> None:
     anna, chiara, dario = founded("ACD", admins="A")
     write(dario, ReaderLink(b"d" * 32, 9), Follows(OTHER_TEAM))

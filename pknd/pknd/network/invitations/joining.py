@@ -62,6 +62,7 @@ from pknd.social.trust.audiences import full_circle_name
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
+    mark_awaiting_admin,
     mark_invitation_ended,
     mark_joined,
     mark_secret_sent,
@@ -244,6 +245,7 @@ class Joiner:
         attempt = self.attempts.get(saved.number)
         if attempt is None or attempt.is_over:
             attempt = self.attempts[saved.number] = JoinAttempt(saved, saved.content, 0)
+            attempt.awaits_admin = saved.awaits_admin
         attempt.saved = saved
         attempt.retry_now(self._env.monotonic())
         self._discovery_timer.renew()
@@ -300,7 +302,7 @@ class Joiner:
         """
         attempt = self.attempts.get(saved.number) or self.start_attempt(saved)
         if state is m.JoinState.WAITING:
-            attempt.awaits_admin = True
+            await self._note_waiting(attempt)
         else:
             await self._end_attempt(attempt, _explain_refusal(attempt, state))
 
@@ -581,7 +583,7 @@ class Joiner:
                 and (admins := read_referred_admins(content, connection, reply)) is not None
             ):
                 if reply.state is m.JoinState.WAITING:
-                    attempt.awaits_admin = True
+                    await self._note_waiting(attempt)
                     return reply
                 attempt.admin_addresses = tuple(dict.fromkeys((*admins, *attempt.admin_addresses)))[
                     :MAX_ADDRESSES
@@ -590,6 +592,11 @@ class Joiner:
                 if await self._env.store.read(lambda db: was_member(db, view.me, content)):
                     problem = "you were a member before, so an admin must add you; your request is sent"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
+
+    async def _note_waiting(self, attempt: JoinAttempt) -> None:
+        if not attempt.awaits_admin:
+            await self._env.store.write(lambda db: mark_awaiting_admin(db, attempt.saved.number))
+            attempt.awaits_admin = True
 
     async def _end_unless_pending(self, attempt: JoinAttempt, reason: str) -> None:
         """End an attempt to join, unless an admin may still accept the user's request.

@@ -75,7 +75,11 @@ def admit_guest(
             state = JoinState.EXPIRED
         else:
             state = JoinState.SUSPENDED if members.is_suspended(db, env, saved) else JoinState.ADMITTED
-    decided = circle.request_state(key, guest) if isinstance(circle, LogCircle) else None
+    decided = None
+    if isinstance(circle, LogCircle):
+        decided = circle.request_state(key, guest)
+        if state is JoinState.EXPIRED and circle.has_suspended_request(key, guest):
+            state = JoinState.SUSPENDED  # A guest who waits takes no expiry for an answer.
     is_in = circle.has_past(guest) or decided is JoinState.ADMITTED
     if is_in or (guest in circle.people and _has_rejoined(db, circle, guest)):
         # The first answer may have been lost. The admin who added a person chose what they read.

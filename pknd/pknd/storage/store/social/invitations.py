@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admission.removed_devices import removed_devices
-from pknd.storage.store.settings import ACCEPTED_OFFER, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
+from pknd.storage.store.settings import ACCEPTED_OFFER, AWAITS_ADMIN, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 
 _MAX_LISTED_USED_INVITATIONS = 10
 
@@ -45,6 +45,8 @@ class SavedInvitation:
     """The user's server that has made the invitation for this machine. Only that one admits a person."""
     origin: DeviceId | None = None
     """On that server, the machine that has asked for the invitation."""
+    awaits_admin: bool = False
+    """Whether a received link is used up, and the team's admins have the user's request."""
 
     @property
     def content(self) -> Invitation:
@@ -53,7 +55,8 @@ class SavedInvitation:
 
 
 _COLUMNS = (
-    "number, text, own, made, petname, person, name, joined, ended, proved, circle, basis, host, origin"
+    "number, text, own, made, petname, person, name, joined, ended, proved, circle, basis, host, origin,"  # noqa: S608
+    f" EXISTS (SELECT 1 FROM setting WHERE key = '{AWAITS_ADMIN.key}' || number)"
 )
 
 
@@ -143,14 +146,21 @@ def mark_secret_sent(db: sqlite3.Connection, number: int) -> None:
     db.execute("UPDATE invitation SET proved = 1 WHERE number = ?", (number,))
 
 
+def mark_awaiting_admin(db: sqlite3.Connection, number: int) -> None:
+    if find_invitation(db, number):  # The user may just have given it up.
+        AWAITS_ADMIN.of(number).put(db, b"")
+
+
 def mark_invitation_ended(db: sqlite3.Connection, number: int, reason: str) -> None:
     """Record why a received invitation is not tried any more."""
     db.execute("UPDATE invitation SET ended = ? WHERE number = ?", (reason, number))
+    AWAITS_ADMIN.of(number).remove(db)
 
 
 def remove_invitation(db: sqlite3.Connection, number: int) -> None:
     """Forget an invitation with its secret."""
     db.execute("DELETE FROM invitation WHERE number = ?", (number,))
+    AWAITS_ADMIN.of(number).remove(db)
     schedule_erasure(db)
 
 
@@ -177,6 +187,7 @@ def _invitation_from_row(row: tuple[Any, ...]) -> SavedInvitation:
         basis,
         host,
         origin,
+        awaits_admin,
     ) = row
     return SavedInvitation(
         number,
@@ -193,4 +204,5 @@ def _invitation_from_row(row: tuple[Any, ...]) -> SavedInvitation:
         basis,
         host,
         origin,
+        bool(awaits_admin),
     )
