@@ -74,6 +74,7 @@ OTHERS_ON_READERS = {
     "commands.join._print_team_welcome": "the default audience stays",
     "commands.query._ask_to_search_teams": "the team gets no search",
     "commands.team._ask_about_past": "the newcomer gets no earlier page",
+    "commands.up._ask_about_network": "strangers do not see her there",
     "commands.trash.restore": "refused",
     "commands.team.admit": "refused",
     "commenting._confirm": "the remark is not passed on",
