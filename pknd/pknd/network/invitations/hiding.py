@@ -87,12 +87,13 @@ class StrangerGate:
         """Tell whether a caller may learn who answers: it is welcome, or has proved an invitation."""
         if self.is_welcome(peer):
             return True
+        # This comes first, since a member who introduces a team's guest knows the link too.
+        if self.reach.introducer.expects_guest(peer, passes) or await self._helps_recovery(peer, passes):
+            self._visitors[peer.transcript] = None
         for guest_pass in passes:
             request = m.Join(guest_pass[:PROOF_BYTES], data=guest_pass[PROOF_BYTES:])
             if await self.host.recognises(peer, request):
                 return True
-        if self.reach.introducer.expects_guest(peer, passes) or await self._helps_recovery(peer, passes):
-            self._visitors[peer.transcript] = None
         return self.is_welcome(peer)
 
     async def _helps_recovery(self, peer: PeerAuthenticated, passes: Sequence[bytes]) -> bool:
