@@ -23,6 +23,19 @@ def command_output(*command: str) -> str:
     return process.stdout.decode("ascii", "replace")
 
 
+def required_output(*command: str) -> str:
+    """Run a program and return its output. Raise OSError if it fails, takes too long or prints nothing."""
+    try:
+        process = subprocess.run(
+            command, input=b"", capture_output=True, timeout=_TIMEOUT_SECONDS, check=True
+        )
+    except subprocess.SubprocessError as error:
+        raise OSError(str(error)) from error
+    if not process.stdout.strip():
+        raise OSError(f"{command[0]} printed nothing")
+    return process.stdout.decode("ascii", "replace")
+
+
 def gateway_of_linux(table: str) -> str | None:
     """Read the default route with the lowest metric from /proc/net/route."""
     return next(iter(gateways_of_linux(table)), None)

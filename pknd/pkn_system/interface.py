@@ -394,7 +394,10 @@ class Network(ABC):
 
     @abstractmethod
     def routers(self) -> dict[str, str]:
-        """Map the IPv4 router of each default route to its hardware address, or to "" if that is unknown."""
+        """Map the IPv4 router of each default route to its hardware address, or to "" if that is unknown.
+
+        Raise OSError if the routes cannot be read.
+        """
 
     @abstractmethod
     def has_desktop_proxy(self) -> bool:

@@ -143,9 +143,14 @@ class MacOS(Posix):
         return gateway_of_bsd(command_output("/sbin/route", "-n", "get", "default"))
 
     def routers(self) -> dict[str, str]:
-        from pkn_system.gateways import command_output, gateways_of_bsd, with_hardware_addresses
+        from pkn_system.gateways import (
+            command_output,
+            gateways_of_bsd,
+            required_output,
+            with_hardware_addresses,
+        )
 
-        gateways = gateways_of_bsd(command_output("/usr/sbin/netstat", "-rn", "-f", "inet"))
+        gateways = gateways_of_bsd(required_output("/usr/sbin/netstat", "-rn", "-f", "inet"))
         return with_hardware_addresses(gateways, command_output("/usr/sbin/arp", "-an"))
 
     def has_desktop_proxy(self) -> bool:

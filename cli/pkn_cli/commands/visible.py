@@ -9,7 +9,13 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.tables import print_table
-from pkn_protocol.control.visibility import SET_VISIBILITY, VISIBILITY, Visibility, VisibilityRequest
+from pkn_protocol.control.visibility import (
+    SET_VISIBILITY,
+    TEMPORARY,
+    VISIBILITY,
+    Visibility,
+    VisibilityRequest,
+)
 
 _NETWORKS = "the networks that this computer is in or is visible in, each with its router and id."
 
@@ -61,6 +67,9 @@ def _print_networks(app: App, visibility: Visibility) -> None:
         print_table(["network", "visible", "here", "router", "id"], rows, flexible=1)
     else:
         app.note("pkn listens in no local network, and you have chosen none")
+    for network in visibility.networks:
+        if network.temporary:
+            app.note(f"you are visible in {network.addresses} {TEMPORARY}")
     if visibility.hidden is not None:
         where = "nowhere" if visibility.hidden else "everywhere, the internet too"
         app.note(

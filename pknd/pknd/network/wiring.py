@@ -369,6 +369,9 @@ class NetworkServices:
             self.directory,
             self.discovery,
             self._discovery_timer,
+            self.visibility,
+            # The gate is created later, because it needs this service.
+            lambda author: self._hiding.is_known(author),
         )
         self.seats = MembershipRequests(env, self.channel)
         self.joins = JoinService(env, people, self.joining)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
-QUESTION = "Is this network yours, such as your home's or your office's?"
+QUESTION = "Is the network {} yours, such as your home's or your office's?"
 MEANING = "Strangers there then see your name and your public notes. Friends and colleagues always find you."
+TEMPORARY = "only until this computer sleeps, moves or restarts pkn, since pkn cannot recognise the router"
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,7 +15,8 @@ class Network:
     """A local network that this computer is in now (`here`), or that the user has chosen.
 
     `addresses` is its range, such as 192.168.1.0/24, and `router` is its router's hardware address. `chosen`
-    is the time of the user's choice, in ms since the epoch.
+    is the time of the user's choice, in ms since the epoch. A `temporary` choice is not remembered, since the
+    router is unknown.
     """
 
     id: str
@@ -22,18 +24,19 @@ class Network:
     router: str = ""
     here: bool = False
     chosen: int | None = None
+    temporary: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Visibility:
     """Where strangers may see this computer. The chosen networks count only while `hidden` is not set.
 
-    `offered` are the ids of the networks that "this network" means, if they are not chosen yet.
+    `offered` are the networks that "this network" may mean, if they are not chosen yet, the likeliest first.
     """
 
     networks: tuple[Network, ...] = ()
     hidden: bool | None = None
-    offered: tuple[str, ...] = ()
+    offered: tuple[Network, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

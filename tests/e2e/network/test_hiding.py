@@ -64,7 +64,7 @@ def test_links_and_pairing_work_and_peers_are_found_by_name(tmp_path: Path) -> N
         link = anna.pkn("invite", "--team", "aero")["invitation"]
         assert bruno.pkn("join", link)["state"] == "joined"
         link = anna.pkn("invite", "--team", "aero")["invitation"]
-        assert "to use an invitation there, upgrade pkn" in old.run("join", link).stdout
+        assert "if you are one of them, upgrade pkn" in old.run("join", link).stdout
         assert anna.id not in old.run("peers", "--json").stdout
         anna.pkn("config", "set", "hidden", "automatic")
         assert old.pkn("join", link)["state"] == "joined"

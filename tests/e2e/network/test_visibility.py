@@ -122,8 +122,8 @@ def test_a_newcomer_meets_an_old_home_and_an_upgraded_one_in_their_office(tmp_pa
             old.pkn("config", "set", "hidden", "false")
         with running(anna):
             assert "in this network (192.168.1.0/24), and in no other" in anna.run("up").stderr
-            assert "Strangers in this network can see your name" in browse(anna, "/")
-            assert "Strangers in this network" not in browse(anna, "/", "/machine/defaults", "done=")
+            assert "Strangers can see your name in this network" in browse(anna, "/")
+            assert "Strangers can see your name" not in browse(anna, "/", "/machine/defaults", "done=")
         net.move(anna, cafe)
         with running(anna):
             assert [(n["here"], bool(n["chosen"])) for n in anna.pkn("visible")["networks"]] == [
@@ -140,12 +140,12 @@ def test_a_newcomer_meets_an_old_home_and_an_upgraded_one_in_their_office(tmp_pa
             wait_for("the count", lambda: olga.get("peers")["unknown_nearby"] == 2)
             assert "2 unknown computers are in this network" in olga.run("peers").stderr
             assert "if it is yours" in olga.run("up").stderr
-            assert "Is this network yours" in browse(olga, "/")
+            assert "Is the network 192.168.1.0/24 yours" in browse(olga, "/")
 
             [network] = re.findall(r'name="on" value="(\w+)"', browse(olga, "/people"))
             browse(olga, "/people", "/visibility", f"on={network}")
             wait_for("all to meet", lambda: nina.online() == olga.online() == 2)
-            assert "Is this network yours" not in browse(olga, "/")
+            assert "Is the network 192.168.1.0/24 yours" not in browse(olga, "/")
             assert "Stop being visible" in browse(olga, "/machine")
 
             browse(olga, "/machine", "/visibility", f"off={network}")
@@ -226,6 +226,7 @@ def test_a_paired_phone_is_answered_only_in_its_network(tmp_path: Path) -> None:
             path = url[url.index("/pair/") :]
             phone.namespace.run(sys.executable, "-c", _BROWSER, url, path, path, "name=Phone")
             assert received(phone, anna.host)["phones"]
+            anna.set("outer_address", "https://laptop.vpn.example:7869")
         address = anna.host
         net.move(anna, cafe)
         anna.namespace.ip(f"address add {address}/24 dev eth")
@@ -235,3 +236,42 @@ def test_a_paired_phone_is_answered_only_in_its_network(tmp_path: Path) -> None:
         net.move(anna, home)
         with running(anna):
             assert received(phone, anna.host)["phones"]
+
+
+def test_a_waiting_team_link_shows_no_name_to_whoever_has_its_address_in_a_cafe(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        home, cafe = net.home(), net.home()
+        anna, guest, sam = net.laptop("Anna", home), net.laptop("Gustav", home), net.laptop("Sam", cafe)
+        with running(anna, guest):
+            anna.pkn("team", "new", "aero")
+            link = anna.pkn("invite", "--team", "aero")["invitation"]
+        net.move(guest, cafe)
+        sam.namespace.ip(f"address add {anna.host}/24 dev eth")
+        with running(guest, sam):
+            assert "the pkn of another person answers" in guest.run("join", link).stderr
+            assert not guest.online() and not sam.files_with(b"Gustav")
+
+
+def test_no_network_is_chosen_beside_the_one_that_she_means(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        anna = net.laptop("Anna", net.home())
+
+        def chosen() -> dict[str, bool]:
+            networks = anna.get("visibility")["networks"]
+            return {network["addresses"]: network["temporary"] for network in networks if network["chosen"]}
+
+        with running(anna):
+            assert chosen() == {"192.168.1.0/24": False}
+            anna.set("public_address", "pkn.example.org")
+            assert not chosen()
+            anna.namespace.ip(
+                "link add vpn up type veth peer name far",
+                "link set far up",
+                "address add 10.8.0.77/24 dev vpn",
+                "route add default via 10.8.0.1 metric 50",
+            )
+            assert "is in several networks" in anna.run("visible", "on").stderr
+            assert not chosen()
+            assert "only until this computer sleeps" in anna.run("visible", "on", "10.8.0.0/24").stderr
+            assert chosen() == {"10.8.0.0/24": True}
+            assert "only until this computer sleeps" in browse(anna, "/machine")

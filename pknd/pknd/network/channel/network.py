@@ -644,7 +644,7 @@ class _Clients:
 async def _check_claim(gate: StrangerFilter | None, hello: m.Hello) -> None:
     if gate and hello.greatest_version < ANONYMOUS_VERSION and not await gate.believes(hello):
         # That program shows the reason, and has no advice of its own.
-        raise ChannelError(CloseCode.BLOCKED, f"{HIDDEN_REASON}; to use an invitation there, upgrade pkn")
+        raise ChannelError(CloseCode.BLOCKED, f"{HIDDEN_REASON}; if you are one of them, upgrade pkn")
 
 
 async def _refuse_onion(onion: bytes) -> socket.socket:

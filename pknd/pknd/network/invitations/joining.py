@@ -56,6 +56,7 @@ from pknd.network.peers.dial_outcome import DIAL_ADVICE
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.service import PeerDirectory, join_address
+from pknd.network.peers.visibility import Visibility
 from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import full_circle_name
@@ -225,6 +226,8 @@ class Joiner:
         directory: PeerDirectory,
         discovery: LocalDiscovery,
         discovery_timer: DiscoveryTimer,
+        visibility: Visibility,
+        is_known: Callable[[AuthorId], bool],
     ) -> None:
         self._env = env
         self._people = people
@@ -235,6 +238,8 @@ class Joiner:
         self._peer_directory = directory
         self._discovery = discovery
         self._discovery_timer = discovery_timer
+        self._visibility = visibility
+        self._is_known = is_known
         self.attempts: dict[int, JoinAttempt] = {}
         self._wakeup = Wakeup()
         self.leave_knocks: Callable[[], Awaitable[None]] | None = None
@@ -433,6 +438,8 @@ class Joiner:
         if now > content.expires + (REMEMBERED_MS if saved.is_secret_sent else CLOCK_TOLERANCE_MS):
             await self._end_attempt(attempt, EXPIRED_MESSAGE)
             return
+        if content.kind is Kind.CIRCLE:
+            await self._visibility.refresh_if_stale()
         try:
             connection, reply = await self._ask_inviter(attempt)
         except InviterNotReached:
@@ -463,6 +470,15 @@ class Joiner:
         attempt.inviter_name = reply.name
         log.event("invitation.accepted", number=saved.number, device=connection.peer.device.hex()[:16])
 
+    def _may_ask(self, peer: PeerAuthenticated, host: str) -> bool:
+        """Tell whether somebody other than the inviter may get the user's name, as a possible admin.
+
+        In a café, the address in a team's link is a stranger's. An anonymous pknd refuses unless it expects
+        the caller.
+        """
+        is_expected = peer.was_anonymous or self._is_known(peer.author)
+        return is_expected or self._visibility.may_call_stranger(host, is_typed=True)
+
     async def _ask_other_hosts(self, attempt: JoinAttempt) -> bool:
         """Send the join request to all connected machines, and then to the admins that their replies name.
 
@@ -491,7 +507,11 @@ class Joiner:
                     await self._peer_directory.remember_inviter(connection, content.addresses)
 
         async def ask_all() -> None:
-            connections = set(self._network.connections.values()).difference(asked_hosts)
+            connections = [
+                connection
+                for connection in self._network.connections.values()
+                if connection not in asked_hosts and self._may_ask(connection.peer, connection.remote[0])
+            ]
             asked_hosts.update(connections)
             await asyncio.gather(*map(ask, connections))
 
@@ -501,7 +521,12 @@ class Joiner:
                 invitation_via_admins = replace(
                     content, addresses=attempt.admin_addresses, introducers=(), onion=b""
                 )
-                await dial_inviter(self._network, self._introducers.dial_through, invitation_via_admins)
+                await dial_inviter(
+                    self._network,
+                    self._introducers.dial_through,
+                    invitation_via_admins,
+                    may_ask=self._may_ask,
+                )
             await ask_all()
         if refusals and not attempt.is_over:
             await self._end_unless_pending(attempt, refusals[0])
@@ -551,7 +576,9 @@ class Joiner:
         fallback_dialers = self._introducers.dialers_via_friends(attempt.content)
         addresses = tuple(dict.fromkeys((*attempt.content.addresses, *attempt.announced_addresses)))
         invitation = replace(attempt.content, addresses=addresses)
-        connection = await dial_inviter(self._network, dial_introducer, invitation, fallback_dialers)
+        connection = await dial_inviter(
+            self._network, dial_introducer, invitation, fallback_dialers, self._may_ask
+        )
         await self._peer_directory.remember_inviter(connection, attempt.content.addresses)
         return connection, await self._send_join_request(attempt, connection)
 

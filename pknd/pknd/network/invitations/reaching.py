@@ -88,12 +88,16 @@ async def dial_inviter(
     dial_introducer: Callable[[Address, Invitation], Awaitable[Connection]],
     invitation: Invitation,
     fallback_dialers: Sequence[Callable[[], Awaitable[Connection]]] = (),
+    may_ask: Callable[[PeerAuthenticated, str], bool] = lambda peer, host: False,
 ) -> Connection:
     """Connect to the inviter at the invitation's addresses, or else through Tor or its introducers.
 
     The introducers are friends of the inviter who can relay the connection.
 
     `fallback_dialers` are tried last. Most of these fail, so their failures are not reported.
+
+    A team's link also names the addresses of other admins. Another person who answers at a host stays
+    connected, to be asked afterwards, if `may_ask` allows that.
 
     Raises:
         InviterNotReached: no way worked. The error has the problem at each address.
@@ -119,8 +123,10 @@ async def dial_inviter(
                 timer.reschedule(None)
             await await_turn()
 
-        # A team's link also names the addresses of other admins, who are asked afterwards.
-        check = None if invitation.kind is Kind.CIRCLE else check_inviter
+        def check(peer: PeerAuthenticated) -> None:
+            if not (invitation.kind is Kind.CIRCLE and may_ask(peer, address.host)):
+                check_inviter(peer)
+
         async with asyncio.timeout(DIAL_TIMEOUT_SECONDS) as timer:
             connection = await network.dial(
                 address.host, address.port, await_turn=begin_handshake, check=check

@@ -84,7 +84,7 @@ class Visibility:
 
     async def confirm_visible_to(self, host: str) -> bool:
         """Like `is_visible_to`, but notice a move to a network with the same addresses first."""
-        if self.network_of(host) is not None:
+        if self._config.config.hidden is None and self.network_of(host) and self.is_visible_to(host):
             await self.refresh_if_stale()
         return self.is_visible_to(host)
 
@@ -150,13 +150,14 @@ class Visibility:
         elsewhere = (network for network in self._chosen.values() if network.id not in here)
         return shapes.Visibility((*here.values(), *elsewhere), hidden, self._offer())
 
-    def open_question(self) -> tuple[str, ...]:
-        """List the ids of the networks to ask the user about, if she has neither answered nor chosen one."""
-        return self._offer() if self._main_networks() and not (self._is_answered or self._chosen) else ()
+    def open_question(self) -> shapes.Network | None:
+        """Return the network to ask the user about, if she has neither answered nor chosen one."""
+        is_open = self._main_networks() and not (self._is_answered or self._chosen)
+        return next(iter(self._offer()), None) if is_open else None
 
-    def _offer(self) -> tuple[str, ...]:
-        ids = (network.id for network in self._this_network() if network.id not in self._chosen)
-        return tuple(ids) if self._config.config.hidden is None else ()
+    def _offer(self) -> tuple[shapes.Network, ...]:
+        is_automatic = self._config.config.hidden is None
+        return tuple(map(self._describe, self._unchosen_candidates())) if is_automatic else ()
 
     async def choose(self, request: shapes.VisibilityRequest) -> shapes.Visibility:
         """Become visible in some networks, or take that back. Either answers the question about this one."""
@@ -166,11 +167,9 @@ class Visibility:
         await self.refresh()
         ids = {network_id for ref in request.networks for network_id in self._find(ref, request.visible)}
         if request.visible:
-            networks = [network for network in self._present if network.id in ids] or self._this_network()
-            if not networks:
-                problem = "pkn listens in no local network"
-                raise DomainError(ErrorCode.CONFLICT, problem, "connect to one, or check the setting listen")
-            self._choose(networks)
+            self._choose(
+                [network for network in self._present if network.id in ids] or self._sole_candidate()
+            )
         else:
             for network_id in ids or self.present_ids():
                 self._chosen.pop(network_id, None)
@@ -207,7 +206,14 @@ class Visibility:
         return config.helper or bool(config.public_address) or not config.mdns
 
     def _may_be_own(self, network: LocalNetwork) -> bool:
-        """A campus may have public addresses, but a rented server's neighbours are the internet."""
+        """Tell whether a network may be chosen unasked.
+
+        A campus may have public addresses, but a rented server's neighbours are the internet. So is a load
+        balancer in its private network. A helper that announces itself is taken to stand at home.
+        """
+        config = self._config.config
+        if config.public_address or (config.helper and not config.mdns):
+            return False
         return not network.is_public or (bool(network.router) and not self._is_server)
 
     def _main_networks(self) -> list[LocalNetwork]:
@@ -220,15 +226,34 @@ class Visibility:
                 self._chosen.pop(network.id, None)
                 await self._save()
 
-    def _this_network(self) -> list[LocalNetwork]:
-        """List what the user means by "this network": where unknown computers are, or else the main one."""
+    def _sole_candidate(self) -> list[LocalNetwork]:
+        """List the one network, if any, that an unnamed choice adds. A VPN must not bring a café along."""
+        if not self._candidates():
+            problem = "pkn listens in no local network"
+            raise DomainError(ErrorCode.CONFLICT, problem, "connect to one, or check the setting listen")
+        networks = self._unchosen_candidates()
+        if len(networks) > 1:
+            ranges = ", ".join(network.range for network in networks)
+            problem = f"this computer is in several networks ({ranges}), so name the one that you mean"
+            raise DomainError(ErrorCode.CONFLICT, problem, Notice("", NextStep(Step.LIST_NETWORKS)))
+        return networks
+
+    def _unchosen_candidates(self) -> list[LocalNetwork]:
+        # A cable and Wi-Fi may lead into the same network.
+        by_id = {network.id: network for network in self._candidates() if network.id not in self._chosen}
+        return sorted(by_id.values(), key=lambda network: not network.router)
+
+    def _candidates(self) -> list[LocalNetwork]:
+        """List what "this network" may mean: those with unknown computers, or else the main ones."""
         with_strangers = set(map(self.network_of, self._stranger_hosts()))
         return [network for network in self._present if network in with_strangers] or self._linked_networks()
 
     def _choose(self, networks: Sequence[LocalNetwork]) -> None:
         for network in networks:
-            self._chosen.setdefault(network.id, replace(self._describe(network), chosen=self._env.now()))
-            if not network.is_recognisable:
+            is_temporary = not network.is_recognisable
+            choice = replace(self._describe(network), chosen=self._env.now(), temporary=is_temporary)
+            self._chosen.setdefault(network.id, choice)
+            if is_temporary:
                 self._unrecognisable.add(network.id)
 
     async def _save(self) -> None:

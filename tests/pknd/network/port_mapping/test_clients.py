@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import random
 import socket
+import sys
 from collections.abc import AsyncIterator, Callable
 
 import pytest
@@ -18,6 +19,7 @@ from pkn_system.gateways import (
     gateway_of_linux,
     gateway_of_windows,
     gateways_of_bsd,
+    required_output,
     with_hardware_addresses,
 )
 from pknd.network.port_mapping.datagrams import NatPmpClient, PcpClient
@@ -159,3 +161,9 @@ async def test_a_reply_does_not_swallow_a_cancellation() -> None:
 def test_a_routers_hardware_address_is_read_on_each_system(table: str, hardware: str) -> None:
     routes = "default   10.0.0.1   UGScg   en0\ndefault   link#17   UCSIg   utun3\n"
     assert with_hardware_addresses(gateways_of_bsd(routes), table) == {"10.0.0.1": hardware}
+
+
+@pytest.mark.parametrize("program", ["print('Routing tables'); raise SystemExit(1)", "pass"])
+def test_unread_routes_do_not_pass_for_a_network_without_a_router(program: str) -> None:
+    with pytest.raises(OSError, match=r"exit status 1|printed nothing"):
+        required_output(sys.executable, "-c", program)

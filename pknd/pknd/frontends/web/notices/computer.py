@@ -116,23 +116,24 @@ def _friends_notice(team: str) -> PageNotice:
 
 
 def _network_question(context: WebContext) -> list[PageNotice]:
-    offered = context.network.visibility.open_question()
-    answers = (
-        Answer("Yes, be visible here", "on", " ".join(offered)),
-        Answer("No", "off", " ".join(offered)),
-    )
-    notice = PageNotice(
-        "network", Urgency.DECISION, QUESTION, MEANING, answers=answers, answer_address="/visibility"
-    )
-    return [notice] if offered else []
+    network = context.network.visibility.open_question()
+    if network is None:
+        return []
+    question = QUESTION.format(network.addresses)
+    answers = (Answer("Yes, be visible there", "on", network.id), Answer("No", "off", network.id))
+    return [
+        PageNotice(
+            "network", Urgency.DECISION, question, MEANING, answers=answers, answer_address="/visibility"
+        )
+    ]
 
 
 def _defaults_notice(default: OpenDefault) -> PageNotice:
     return PageNotice(
         "defaults",
         Urgency.DECISION,
-        "Strangers in this network can see your name.",
-        explanation=f"pkn was first started here, so {default.text}.",
+        as_sentence(default.text),
+        explanation="That is because pkn was first started here.",
         answers=(Answer("Change…", "change"), Answer("Got it")),
         answer_address="/machine/defaults",
         is_reminder=True,

@@ -172,8 +172,12 @@ class PhoneAccess:
         return "" if network is None else network.id
 
     def _answers(self, caller: str, dialled: str) -> bool:
-        """Answer this computer and a reverse proxy, and where the user is visible or pairs a phone."""
-        if is_loopback(caller) or self.outer_address or self._visibility.is_visible_to(caller):
+        """Answer this computer and the way to `outer_address`, and where the user is visible or pairs."""
+        if is_loopback(caller) or self._visibility.is_visible_to(caller):
+            return True
+        # A helper stays where it is. A VPN has no default route here, unlike a café.
+        local = self._visibility.network_of(dialled)
+        if self.outer_address and (self._config.config.helper or (local and not local.router)):
             return True
         network = self.network_at(dialled)
         is_pairing_here = self.paired.has_code and network in self._pairing_networks

@@ -16,7 +16,7 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import SettingSource, Status
-from pkn_protocol.control.visibility import VisibilityRequest
+from pkn_protocol.control.visibility import TEMPORARY, VisibilityRequest
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import firewall_instructions
@@ -93,6 +93,7 @@ async def _show_settings(
         circles=sorted(circles - {"private", "trusted", "public"}),
         firewall=firewall,
         visibility=await services.network.visibility.describe(),
+        temporary_choice=TEMPORARY,
         notices=await _gather_notices(context, status, firewall),
         undelivered=await services.network.deliveries.undelivered(),
         trouble=error_text,
@@ -161,12 +162,12 @@ async def _save_settings(request: web.Request) -> web.StreamResponse:
 
 
 async def _choose_networks(request: web.Request) -> web.StreamResponse:
-    """Become visible, or take that back. The form names the networks, since the computer may have moved."""
+    """Become visible, or take that back. The form names the network, since the computer may have moved."""
     context = request.app[CONTEXT]
     fields = await context.read_form(request)
     is_on = "on" in fields
-    networks = tuple(form_field(fields, "on" if is_on else "off").split())
-    await context.network.visibility.choose(VisibilityRequest(is_on, networks))
+    network = form_field(fields, "on" if is_on else "off")
+    await context.network.visibility.choose(VisibilityRequest(is_on, (network,)))
     return redirect_to(_PLACES_AFTER_CHOICE.get(form_field(fields, "back"), "/"))
 
 
