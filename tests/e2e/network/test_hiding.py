@@ -96,6 +96,6 @@ def test_a_further_guest_waits_without_her_name_until_she_admits_him(tmp_path: P
         sam.run("join", link)
         settle(90)
         assert not sam.files_with(b"Annabelle")
-        anna.pkn("team", "admit", "aero", "--all")
+        anna.pkn("team", "admit", "aero", "--all", "--yes")
         settle(90)
         assert sam.titles("rota", "--local") == ["Rota"]
