@@ -117,14 +117,20 @@ def print_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
             app.note(f"{message}: {', '.join(names)}")
 
 
-def print_trashed_items(app: App, items: list[str], *, is_erased: bool = False) -> None:
+def print_trashed_items(
+    app: App, items: list[str], *, is_erased: bool = False, erase_command: str = ""
+) -> None:
+    """Report the items that went into the trash. `erase_command` erases them all, if they are many."""
     for item in items:
         app.say(f"{item_ref(item)}  put into the trash")
     if items:
-        refs = [item_ref(item) for item in items] if len(items) <= _MAX_TITLES else ["ITEM"]
+        are_many = len(items) > _MAX_TITLES
+        refs = ["ITEM"] if are_many else [item_ref(item) for item in items]
         app.note(f"to bring it back: {typed('trash restore {}', refs)}")
         if not is_erased:
-            app.note(f"to erase it: {typed('erase {}', refs)}")
+            app.note(
+                f"to erase it: {erase_command if are_many and erase_command else typed('erase {}', refs)}"
+            )
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

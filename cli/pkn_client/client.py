@@ -94,7 +94,7 @@ class Client(Caller):
 
     def delete(self, item: str, *, erase: bool = False) -> Retracted:
         """Delete an item or comment as `pkn retract` does. With `erase`, delete one's own for good."""
-        return self.call(RETRACT.of(item), RetractOptions(archive=not erase, erase=erase))
+        return self.call(RETRACT.of(item), RetractOptions(archive=not erase))
 
     def restore(self, item: str, *, confirmed: bool = False, private: bool = False) -> Restored:
         """Bring an item back from the trash.

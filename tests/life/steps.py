@@ -65,7 +65,7 @@ def retract(world: World, at: Machine) -> None:
     if any(version.author != at.person for version in item.versions):
         raise NothingToDo  # It would go into the team's trash, which the model lacks.
     world.tell(f"{at.name} retracts {item.texts[0].marker}")
-    at.ask("POST", "retract", items=[item.id], erase=True)
+    at.ask("POST", "retract", items=[item.id])
     item.retracted_at = world.model.step
 
 

@@ -43,4 +43,4 @@ def erase(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -> 
     --words is for a password or a name that must go. The question shows each hit, also in your sections and
     drafts. --words - reads the words from standard input, which keeps them out of your shell's history.
     """
-    delete_items(app, what, RetractRequest(erase=True, **request_fields), yes=yes)
+    delete_items(app, what, RetractRequest(**request_fields), yes=yes)

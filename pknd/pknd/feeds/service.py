@@ -197,7 +197,7 @@ class FeedService:
         await self._env.store.write(lambda db: remove_feed(db, feed.number))
         for item in retracted_ids:
             try:
-                await self._deletion_service.delete_one(item, RetractOptions(erase=True))
+                await self._deletion_service.delete_one(item, RetractOptions())
             except DomainError as error:
                 # An entry may have expired meanwhile.
                 if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED):

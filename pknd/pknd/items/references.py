@@ -98,7 +98,9 @@ def _find_visible(db: sqlite3.Connection, ref: str, private_items: PrivateItems)
         with suppress(DomainError):
             stored = _find_by_id(db, without_address(ref), follow=True)
     is_visible = stored and stored.record.is_item and visible_rows(db, [stored.rowid], private_items)
-    if stored and is_visible and not is_in_trash(db, stored):
+    # The history of a restored item still names its former readers, but is the user's alone.
+    is_withdrawn = stored and state_of(db, stored.record.item_id).is_withdrawn
+    if stored and is_visible and not (is_withdrawn or is_in_trash(db, stored)):
         return stored
     return _find_by_title(db, ref, private_items=private_items)
 

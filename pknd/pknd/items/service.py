@@ -531,8 +531,7 @@ class Items:
         self, ref: str, *, archive: bool = False, trash: bool = False, others: bool = False
     ) -> Retracted:
         """Delete as `pkn erase` does, unless `archive` or `trash` is set; see `RetractOptions`."""
-        options = RetractOptions(archive, trash, others, erase=not (archive or trash))
-        return await self.deleting.delete_one(ref, options)
+        return await self.deleting.delete_one(ref, RetractOptions(archive, trash, others))
 
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         return self.deleting.delete_many(request)

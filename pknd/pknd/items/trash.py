@@ -13,9 +13,11 @@ from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.readers import Restored, RestoreRequest
+from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.work import Progress, RetractRequest
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
+from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.items.audience_changes.service import AudienceChanger
 from pknd.items.audience_changes.wording import audience_with_members
@@ -32,7 +34,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.items.audience_changes import successor_items
-from pknd.storage.store.records.items.own_trash import own_trash
+from pknd.storage.store.records.items.own_trash import notes_with_trashed_files, own_trash
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.sync.marks import match_times
 from pknd.storage.store.settings import TRASH_CLOCK_TRIAL, TRASHED_SINCE
@@ -88,7 +90,7 @@ class OwnTrash:
     async def trash_folder(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
         """Move a folder's items into the trash that each has. Yield progress, and each item that stays."""
         placements = self._folders.draft_trashing(plan)
-        request = RetractRequest()
+        request = RetractRequest(trash=True)
 
         def plan_own_items(db: sqlite3.Connection) -> list[RetractionTarget]:
             versions = filter(None, (current_version(db, item) for item in placements))
@@ -145,10 +147,27 @@ class OwnTrash:
         store = self._env.store
         wakeup = store.changes.wakeup(Topic.OWN_TRASH)
         while True:
+            await self._restore_shown_files(catch_up)
             is_filled = bool(await store.read(own_trash))
             if is_filled:
                 await self.erase_due(catch_up)
             await wakeup.wait(_CHECK_SECONDS if is_filled else None)
+
+    async def _restore_shown_files(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
+        """Restore the files of notes that an edit on another computer has brought back, or has written."""
+        store = self._env.store
+        if not await store.read(notes_with_trashed_files):
+            return
+        # The deletion of such a note may be among the records that are on their way.
+        await catch_up(_CATCH_UP_SECONDS)
+        await store.pause.wait()
+        files = await store.read(lambda db: trashed_attachments(db, notes_with_trashed_files(db)))
+        for file in files:
+            try:
+                if (await store.read(partial(state_of, item=file.item))).is_trashed:
+                    await self.restore(cid_text(file.item), RestoreRequest(private=True))
+            except DomainError as error:
+                log.event("trash.not_restored", LogLevel.WARNING, item=cid_text(file.item), code=error.code)
 
     async def erase_due(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
         store = self._env.store
@@ -156,18 +175,36 @@ class OwnTrash:
         if passed_time is None:
             return
         await store.write(partial(_start_days, now=self._env.now()))
-        plan = partial(self._plan_erasure, passed_time=passed_time)
-        if not await store.read(plan):
+        find_due = partial(self._find_due, passed_time=passed_time)
+        if not await store.read(find_due):
             return
         # A restoration may be among the records that are on their way.
         await catch_up(_CATCH_UP_SECONDS)
         await store.pause.wait()
-        request = RetractRequest(erase=True)
-        async for _ in self._items.retracting.retract_many(await store.read(plan), request, is_single=True):
-            pass
+        await self._erase(await store.read(find_due))
 
-    def _plan_erasure(self, db: sqlite3.Connection, passed_time: int) -> list[RetractionTarget]:
-        """Plan to erase the items whose days were over when each of the user's computers was last in step.
+    async def _erase(self, items: Sequence[Cid]) -> None:
+        """Erase those of the items that are still in the trash. One that fails does not hold up the rest."""
+        request = RetractRequest()
+
+        def plan(db: sqlite3.Connection) -> list[RetractionTarget]:
+            versions = (current_version(db, item) for item in items if state_of(db, item).is_in_own_trash)
+            return self._items.retracting.plan_retractions(db, list(filter(None, versions)), request)
+
+        try:
+            targets = await self._env.store.read(plan)
+            async for _ in self._items.retracting.retract_many(targets, request, is_single=True):
+                pass
+        except DomainError as error:
+            if len(items) > 1:
+                half = len(items) // 2
+                await self._erase(items[:half])
+                await self._erase(items[half:])
+            else:
+                log.event("trash.not_erased", LogLevel.WARNING, item=cid_text(items[0]), code=error.code)
+
+    def _find_due(self, db: sqlite3.Connection, passed_time: int) -> list[Cid]:
+        """List the items whose days were over when each of the user's computers was last in step.
 
         A computer that has been silent since may have restored them.
         """
@@ -175,14 +212,11 @@ class OwnTrash:
         in_step = match_times(db)
         others = (device for device in devices_of(db, keys.author) if device != keys.device)
         time = min([passed_time, *(in_step.get(device, 0) for device in others)])
-        due = (
-            current_version(db, state.item)
+        return [
+            state.item
             for state in own_trash(db)
             if (end := _end_of(db, state)) is not None and end <= time and not successor_items(db, state.item)
-        )
-        return self._items.retracting.plan_retractions(
-            db, list(filter(None, due)), RetractRequest(erase=True)
-        )
+        ]
 
 
 def _start_days(db: sqlite3.Connection, now: int) -> None:

@@ -379,7 +379,7 @@ class RetractRequest:
     last_import: bool = False
     dry_run: bool = False
     archive: bool = False
-    """See `RetractOptions`, which explains the fields `archive`, `trash`, `others` and `erase`."""
+    """See `RetractOptions`, which explains the fields `archive`, `trash` and `others`."""
     moved: bool = False
     """Whether the retracted items have been replaced by new items.
 
@@ -402,7 +402,11 @@ class RetractRequest:
 
     A page whose hits have changed since that dry run is skipped and reported.
     """
-    erase: bool = False
+
+    @property
+    def erases(self) -> bool:
+        """Whether the request is that of `pkn erase`, which skips the user's own trash."""
+        return not (self.archive or self.trash)
 
 
 @dataclass(frozen=True, slots=True)
@@ -489,6 +493,8 @@ class RetractSummary:
     """
     holders: Holders | None = None
     """The readers who have not confirmed the deletions yet. A dry run has none."""
+    withdraws: bool = False
+    """Whether a dry run has found items or attachments of the user that their readers would lose."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,11 +8,17 @@ from itertools import product
 import pytest
 
 import pkn_client
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import RETRACT, RetractOptions
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
+from pkn_protocol.records.ids import cid_text
+from pknd.base.errors import DomainError
+from pknd.items.deleting.retract import Retractor
 from pknd.network.expiry import CLOCK_TRIAL_MS
 from pknd.storage.store.settings import TRASH_CLOCK_TRIAL
 from tests.support.assistant import assistant
-from tests.support.chain import link
+from tests.support.authoring import lose_text
+from tests.support.chain import link, on_terminal
 from tests.support.folders import write
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.helpers import awake, befriend_apart, join_as_readers, new_helper, second_computer
@@ -474,3 +480,124 @@ def test_a_removed_computers_deletion_is_undone(anna, bea, tmp_path):
     anna.pkn("device", "remove", device, "--since", "1h", "--yes")
     settle(70)
     assert trash(anna) == [] and "walrus" in bea.run("show", item).stdout
+
+
+def test_an_assistant_gets_no_history_of_a_note_that_came_back_private(anna):
+    item = anna.publish(NOTE, "--to", "trusted")
+    second = anna.pkn("edit", item, "--title", "Stove")["id"]
+    anna.pkn("retract", item, "--yes")
+    restore(anna, item, "--private")
+    with assistant(anna) as helper:
+        tools = [tool for tool in helper.tools() if tool.input_schema.get("required") == ["note"]]
+        for tool, ref in product(tools, (item, f"{item}@1", f"{item}@2", second)):
+            assert not re.search("marzipan|Oven|Stove", str(helper.attempt(tool.name, note=ref).content))
+
+
+@pytest.mark.parametrize("work", [("edit", "Oven", "--title", "Walrus"), ("comment", "Oven", "Walrus"), ()])
+def test_undoing_an_import_keeps_later_work_on_a_widened_note(anna, tmp_path, work):
+    folder = write(tmp_path / "notes", {"oven.md": NOTE})
+    for audience in "private", "trusted":
+        anna.pkn("import", str(folder), "--to", audience, "--yes")
+    copy = anna.pkn("show", "Oven")["item"]
+    if work:
+        anna.pkn(*work)
+    anna.pkn("trash", "add", "--import")
+    assert anna.pkn("show", "Oven")["audience"] == "private"
+    assert len(trash(anna)) == bool(work)
+    if work:
+        assert "Walrus" in anna.run("show", restore(anna, copy)).stdout
+        assert len(listed(anna)) == 2
+
+
+def test_a_version_from_before_the_deletion_does_not_mean_the_restored_item(anna):
+    item = anna.publish(NOTE, "--to", "trusted")
+    anna.pkn("edit", item, "--title", "Stove")
+    anna.pkn("retract", item, "--yes")
+    restore(anna, item)
+    lines = anna.run("history", item).stdout.splitlines()
+    refs = [line.split()[0] for line in lines if "before deletion" in line]
+    assert len(refs) == 2
+    for ref in refs:
+        assert "one version" in anna.run("erase", ref, "--yes").stderr
+    assert listed(anna) == ["Stove"]
+
+
+def test_a_programs_plain_delete_erases_as_it_did_in_0_14(anna):
+    anna.control.call(RETRACT.of(anna.publish(NOTE, "--to", "trusted")), RetractOptions())
+    assert kinds_held(anna) == {"retraction"}
+
+
+@pytest.mark.parametrize("audience", ["private", "trusted"])
+@pytest.mark.parametrize("by_path", [False, True])
+def test_what_was_retracted_by_import_or_path_is_erased_the_same_way(anna, tmp_path, audience, by_path):
+    folder = write(tmp_path / "notes", {f"{number}.md": f"# Oven {number}\n" for number in range(6)})
+    note_with_picture(anna, folder, audience)
+    selection = str(folder) if by_path else "--import"
+    told = anna.run("retract", selection, "--yes").stderr
+    assert re.search(rf"to erase it: pkn .*erase {re.escape(selection)}", told)
+    anna.pkn("erase", selection, "--yes")
+    assert kinds_held(anna) == {"retraction"}
+
+
+def test_a_page_comes_back_without_a_friends_text_that_never_arrived(anna, bea):
+    item = anna.publish(NOTE, "--to", "public", "--kind", "page")
+    settle()
+    version = bea.pkn("edit", item, "-", text=NOTE + "\nAdd nutmeg.\n")["id"]
+    settle()
+    bea.stop()
+    Background.current().run(lose_text(anna.inside.daemon, version))
+    assert not anna.pkn("show", item)["have_payload"]
+    anna.pkn("retract", item, "--yes")
+    assert anna.pkn("show", restore(anna, item))["text"] == NOTE
+
+
+@pytest.mark.parametrize("audience", ["private", "trusted"])
+def test_a_note_that_her_other_computer_edited_gets_its_picture_back(anna, tmp_path, audience):
+    item = note_with_picture(anna, tmp_path / "notes", audience)
+    if audience != "private":
+        text = f"# Hob\n\n![](pkn:{picture_of(anna, item)['item']})\n"
+    laptop = second_computer(anna, tmp_path / "laptop")
+    with awake(laptop):
+        laptop.connect(anna)
+        settle()
+    anna.stop()
+    with awake(laptop):
+        if audience == "private":
+            note = laptop.pkn("edit", item, "--title", "Hob")["item"]
+        else:
+            note = laptop.publish(text, "--to", "private")
+    anna.start()
+    anna.pkn("retract", item, "--yes")
+    with awake(laptop):
+        laptop.connect(anna)
+    settle(CHECK_SECONDS)
+    picture = picture_of(anna, note)
+    assert (picture["trashed"], picture["audience"]) == (None, "private")
+
+
+def test_a_terminal_asks_before_readers_lose_an_item(anna):
+    private, first, second = (
+        anna.publish(f"# {to}\n", "--to", to) for to in ("private", "public", "trusted")
+    )
+    assert "?" not in on_terminal(anna, "trash", "add", private, typed="n")
+    assert "Put it into the trash?" in on_terminal(anna, "trash", "add", first, typed="n", check=False)
+    assert trash(anna) == ["private"]
+    on_terminal(anna, "trash", "add", first, typed="y")
+    on_terminal(anna, "trash", "add", second, "--yes", typed="n")
+    assert sorted(trash(anna)) == ["private", "public", "trusted"]
+
+
+def test_an_item_that_cannot_be_erased_does_not_hold_up_the_others(anna, bea, monkeypatch):
+    items = [anna.publish(f"# {title}\n", "--to", "private") for title in ("Oven", "Hob", "Stove")]
+    anna.pkn("retract", *items, "--yes")
+    settle()
+    draft_retraction = Retractor.draft_retraction
+
+    def fail_for_one(self, db, item, *args, **options):
+        if cid_text(item) == items[1]:
+            raise DomainError(ErrorCode.CONFLICT, "it cannot be erased")
+        return draft_retraction(self, db, item, *args, **options)
+
+    monkeypatch.setattr(Retractor, "draft_retraction", fail_for_one)
+    pass_days(31, anna, bea)
+    assert trash(anna) == ["Hob"]

@@ -53,7 +53,7 @@ def move(life: Life, at: Computer, item: str) -> None:
 
 def retract(life: Life, at: Computer, item: str) -> None:
     _note_end(life, at, item)
-    life.send(at, "POST", "retract", items=[item], archive=True, erase=True)
+    life.send(at, "POST", "retract", items=[item], archive=at.ask("GET", f"items/{item}")["in_circle"])
 
 
 def removal(life: Life, at: Computer, _item: str) -> None:

@@ -11,6 +11,7 @@ from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.history import mergeable_type
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, short_id
 from pkn_protocol.records.rosters import name_in
@@ -57,6 +58,7 @@ from pknd.social.trust.audiences import (
 )
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.audience_changes import current_item_id, successor_items
 from pknd.storage.store.records.items.links import linked_ids
@@ -88,10 +90,11 @@ class ReplacedItem:
     )
     page: MailPage | None = None  # The item is a mail, and the new readers get this page instead.
     stays_whole: bool = False  # The item is a mail, and the new readers get its file.
+    shown_version: StoredRecord | None = None  # Of a withdrawn item: the newest version whose text is here.
 
     @property
     def version(self) -> StoredRecord:
-        return self.heads[0]
+        return self.shown_version or self.heads[0]
 
     @property
     def id(self) -> Cid:
@@ -142,11 +145,28 @@ def find_changeable_item(
     if from_trash:
         if not (state.is_withdrawn and state.heads):
             raise DomainError(ErrorCode.CONFLICT, "it is not in the trash")
-        return version
+        return _newest_readable_version(db, version, state, people)
     if state.is_trashed:
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
     if not version.head:
         raise DomainError(ErrorCode.CONFLICT, "it has moved, and its new copy is not on this computer")
+    return version
+
+
+def is_foreign_text(version: StoredRecord, people: PeopleView) -> bool:
+    return version.record.author != people.me and mergeable_type(version.record) is not None
+
+
+def _newest_readable_version(
+    db: sqlite3.Connection, version: StoredRecord, state: ItemState, people: PeopleView
+) -> StoredRecord:
+    """Skip the friends' texts that a withdrawn item lacks. They never come, as their writers deleted them."""
+    queue = [version.record.id, *state.heads]
+    for cid in queue:
+        for candidate in load_versions(db, [cid]):
+            if not is_foreign_text(candidate, people) or is_complete(db, candidate.rowid):
+                return candidate
+            queue += [older for older in candidate.record.replaces if older not in queue]
     return version
 
 
@@ -176,7 +196,7 @@ def plan_audience_change(
     state = state_of(db, item_id)
     merged = merged_text(db, files, version)
     by_admin = _needs_admin(db, state, new_audience, request, people)
-    if state.text_merge.awaited and state.readable_versions != state.heads:
+    if state.text_merge.awaited and state.readable_versions != state.heads and not state.is_withdrawn:
         raise DomainError(
             ErrorCode.CONFLICT, "its newest text has not arrived", "try again when its writer is connected"
         )
@@ -200,8 +220,11 @@ def plan_audience_change(
             problem = "others have signed, approved or asked to read it, so only an admin can move it"
             raise DomainError(ErrorCode.NOT_YOURS, problem, "ask one, or share a copy")
     # `text` is the item's text without the comments that are hidden from readers.
+    text_versions = (*item.heads, version)
     linked = {
-        href: cid for head in reversed(item.heads) for href, cid in targets_in(db, head.record, text).items()
+        href: cid
+        for head in reversed(text_versions)
+        for href, cid in targets_in(db, head.record, text).items()
     }
     erased_ids = _list_erased_ids(db, item)
     attachments = [] if by_admin else _plan_attachments(db, item, set(linked.values()), new_audience, people)
@@ -219,7 +242,7 @@ def plan_audience_change(
     )
     attachment_ids = {attachment.id for attachment in attachments}
     # Other links were resolved by name among the user's items, perhaps for a link that a colleague wrote.
-    explicit_links = {cid for head in item.heads for cid in linked_ids(db, head.record)}
+    explicit_links = {cid for head in text_versions for cid in linked_ids(db, head.record)}
     targets: dict[str, bytes] = {}
     unreadable_link_targets: dict[Cid, StoredRecord] = {}
     team = followed_team(people.circles.get(new_audience))  # A section's people are in its team too.
@@ -370,7 +393,7 @@ def _plan_replacement(
             return ReplacedItem(heads, fate, current_version(db, successor.item))
         if fate is OriginalFate.ERASED and not is_attachment:
             return ReplacedItem(heads, fate, None, first_version)
-    return ReplacedItem(heads, fate, None)
+    return ReplacedItem(heads, fate, None, shown_version=version if state.is_withdrawn else None)
 
 
 def _decide_fate_of_original(

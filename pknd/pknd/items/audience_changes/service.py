@@ -36,6 +36,7 @@ from pknd.items.audience_changes.plan import (
     OriginalFate,
     ReplacedItem,
     find_changeable_item,
+    is_foreign_text,
     plan_audience_change,
 )
 from pknd.items.audience_changes.wording import (
@@ -74,7 +75,7 @@ from pknd.items.versions.successors import find_replaced_ids, warn_of_concurrent
 from pknd.social.trust.audiences import check_widening, describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.sources.source_files import Source, put_sources, sources_of
 
@@ -128,6 +129,10 @@ class AudienceChanger:
     async def restore(self, item: Cid, audience: str, request: RestoreRequest) -> Restored:
         """Bring back an item that its readers have lost. They refuse its id for good, so they get a copy."""
         people = self._publisher.people
+        newest = await self._env.store.read(partial(current_version, item=item))
+        if newest is not None and is_foreign_text(newest, people):
+            # Another computer of the user's may have it. Otherwise an earlier text takes its place.
+            await self._items.contents.download(newest, _FETCH_SECONDS)
 
         async def restore() -> Restored:
             plan, parsed = await self._prepare_plan(cid_text(item), ReadersRequest(audience), from_trash=True)

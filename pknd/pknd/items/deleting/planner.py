@@ -9,8 +9,10 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.losses import WordHit
-from pkn_protocol.control.references import split_version
+from pkn_protocol.control.references import split_version, without_address
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import (
     RETRACTED,
     AttachmentOutcome,
@@ -21,6 +23,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
 from pknd.items.deleting.annexes import annexes_of
 from pknd.items.deleting.erasing import Deletion
 from pknd.items.deleting.plans import (
@@ -45,7 +48,7 @@ from pknd.items.links.companion_files import companions_left_behind, is_transcri
 from pknd.items.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.items.publishing.preconditions import no_new_links, same_heads
 from pknd.items.publishing.publisher import Publisher
-from pknd.items.references import check_exact_title, exact_ref, find_record, resolve_trashed_title
+from pknd.items.references import check_exact_title, exact_ref, find_record, id_range, resolve_trashed_title
 from pknd.items.remarks.note_warnings import (
     warn_of_note_copies,
 )
@@ -177,7 +180,7 @@ class DeletionPlanner:
             deletions[ref] = ErasureTarget(ref, title, plan, partial(plan_whole, stored=stored))
 
         for ref in request.items:
-            stored = _find_target(db, ref, erases=request.erase or request.others)
+            stored = _find_target(db, ref, erases=request.erases)
             state = state_of(db, stored.record.item_id)
             is_old = stored.record.item is not None and state.heads and not state.is_current(stored.record.id)
             is_single_version = (is_old and is_admin(state, view)) or (
@@ -193,7 +196,9 @@ class DeletionPlanner:
             else:
                 check_whole_item(ref)
                 add(stored)
-        for item in items_from_files(db, paths, with_last_import=request.last_import):
+        for item in items_from_files(
+            db, paths, with_last_import=request.last_import, with_trashed=request.erases
+        ):
             if (head := current_version(db, item)) is not None:
                 add(head)
         # If an erased item has moved before, its earlier items still have its old versions.
@@ -291,6 +296,13 @@ def _find_target(db: sqlite3.Connection, ref: str, *, erases: bool) -> StoredRec
     stored = find_record(db, ref, follow=False)
     state = state_of(db, stored.record.item_id)
     if stored.record.is_item and state.is_withdrawn and not state.heads:
+        low, high = id_range(split_version(without_address(ref))[0])
+        if split_version(ref)[1] is not None or not low <= state.item <= high:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"{ref!r} is one version from before a deletion, and can only be erased with its whole item",
+                NextStep(Step.SHOW_HISTORY, {"item": cid_text(current_item_id(db, state.item))}),
+            )
         return current_version(db, current_item_id(db, state.item)) or stored
     return stored
 

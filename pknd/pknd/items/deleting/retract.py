@@ -59,6 +59,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.deleting.seen_versions import last_remark_time, seen_fields
 from pknd.storage.store.records.discussion.remarks import find_remark_versions, first_version_id
 from pknd.storage.store.records.items.audience_changes import (
+    has_head,
     is_private_now,
     restore_source_files,
     successor_items,
@@ -76,6 +77,7 @@ from pknd.storage.store.sources.source_files import (
     source_at,
     sources_below,
     sources_of,
+    trashed_items_from,
 )
 
 _BATCH_SIZE = 32
@@ -140,10 +142,11 @@ class Retractor:
             if is_single
             else await self._env.store.read(partial(_find_audience_changes_to_undo, request=request))
         )
-        # The originals come back, so nothing is lost with these copies.
-        targets = [
-            replace(target, trash=None) if target.item in items_to_restore else target for target in targets
-        ]
+        # The originals come back, so nothing is lost with a copy that is still as the import made it.
+        untouched = await self._env.store.read(
+            lambda db: {item for item in items_to_restore if _is_untouched(db, item)}
+        )
+        targets = [replace(target, trash=None) if target.item in untouched else target for target in targets]
         pre_move_targets = (
             []
             if request.moved
@@ -164,6 +167,8 @@ class Retractor:
                 dry_run=True,
                 attachments=tuple(map(self._describe_attachment, attachments)),
                 former_readers=former_members,
+                withdraws=any(target.audience != PRIVATE for target in targets)
+                or any(file.audience not in (PRIVATE, file.new_audience) for file in attachments),
             )
             return
         retracted_items: list[RetractedItem] = []
@@ -475,7 +480,7 @@ class Retractor:
             # An import may have continued other people's items.
             elif request.items or _newest_own_version(db, stored.record.item_id, me):
                 own_records[stored.record.item_id] = _require_own_version(db, stored, self._people.view)
-        is_final = request.erase or request.others or request.moved
+        is_final = request.erases or request.moved
         targets = [
             replace(_plan_retraction(db, own_record), trash=None if is_final else _plan_trash(db, own_record))
             for own_record in sorted(own_records.values(), key=lambda own_record: -own_record.record.time)
@@ -486,6 +491,10 @@ class Retractor:
                 for target in targets
             ]
         return targets
+
+
+def _is_untouched(db: sqlite3.Connection, item: Cid) -> bool:
+    return len(stored_versions(db, item)) == 1 and not any(all_remarks(db, item))
 
 
 def _plan_trash(db: sqlite3.Connection, stored: StoredRecord) -> Placement | None:
@@ -526,7 +535,9 @@ def check_whole_item(ref: str) -> None:
         )
 
 
-def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, with_last_import: bool) -> list[Cid]:
+def items_from_files(
+    db: sqlite3.Connection, paths: Sequence[Path], *, with_last_import: bool, with_trashed: bool
+) -> list[Cid]:
     """List the items that were published from the files or folders `paths`.
 
     If `with_last_import` is true, add the items of the most recent import.
@@ -539,6 +550,8 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, with_last
             for source in (*([] if exact_source is None else [exact_source]), *sources_below(db, path))
         ]
         items_from_path += [item for item, _ in former_items_below(db, path)]
+        if with_trashed:
+            items_from_path += trashed_items_from(db, path)
         if not items_from_path:
             raise DomainError(
                 ErrorCode.NO_SUCH_ITEM,
@@ -547,7 +560,7 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, with_last
             )
         items += items_from_path
     if with_last_import:
-        latest_import = last_import(db)
+        latest_import = last_import(db, with_trashed=with_trashed)
         if latest_import is None or not latest_import.items:
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "nothing of the last import is left")
         items += latest_import.items
@@ -566,11 +579,11 @@ def _find_audience_changes_to_undo(db: sqlite3.Connection, request: RetractReque
 
     These items get their previous readers back.
     """
-    latest_import = last_import(db)
+    latest_import = last_import(db, with_trashed=request.erases)
     items = () if latest_import is None else latest_import.items
     # After a confirmation, clients list all the import's ids instead of setting `last_import`.
     if request.last_import or (not request.dry_run and set(request.items) == set(map(cid_text, items))):
-        return {item for item in items if earlier_notices(db, item)}
+        return {item for item in items if has_head(db, item) and earlier_notices(db, item)}
     return set()
 
 

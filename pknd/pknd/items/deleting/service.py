@@ -62,9 +62,7 @@ class DeletionService:
 
     async def delete_one(self, ref: str, options: RetractOptions) -> Retracted:
         """Delete one item, version or remark."""
-        request = RetractRequest(
-            (ref,), archive=options.archive, trash=options.trash, others=options.others, erase=options.erase
-        )
+        request = RetractRequest((ref,), archive=options.archive, trash=options.trash, others=options.others)
         [summary] = [
             event
             async for event in self.delete_many(request, is_single=True)

@@ -25,6 +25,7 @@ from pkn_protocol.records.paths import TOP, UNFIT, names_in
 from pkn_protocol.records.places import Placement
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.items.deleting.plans import has_own_trash
 from pknd.items.editing.filing import CLOCK_AHEAD_REASON, reason_not_movable, save_folder_settings
 from pknd.items.editing.moves import no_such_folder_error
 from pknd.items.editing.placing import draft_placement
@@ -44,7 +45,7 @@ from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_
 from pknd.storage.store.records.folders.trees import TreeReader
 from pknd.storage.store.records.items.links import LINKS_TO_ITEM
 from pknd.storage.store.records.items.places import BLANK_FRONT_NAME, is_blank_front_page
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.visibility import visible_sql
 from pknd.storage.store.rows import slice_into_batches
@@ -79,7 +80,7 @@ class TrashPlan(NamedTuple):
     from_disk: int
     """The number of items whose source file still exists on disk."""
     shared: int
-    """The number of items that belong to no circle and are not private. Their readers lose them."""
+    """The number of shared items that go into the user's own trash. Their readers lose them."""
     sent_copies: list[str]
     """A warning for each copy of these items that went with an answer."""
 
@@ -258,7 +259,11 @@ class Folders:
             from_disk=sum(
                 any(os.path.lexists(source.path) for source in sources_of(db, item)) for item in to_trash
             ),
-            shared=sum(state.circle is None and state.audience != PRIVATE for state in to_trash.values()),
+            shared=sum(
+                has_own_trash(db, version)
+                for item, state in to_trash.items()
+                if state.audience != PRIVATE and (version := current_version(db, item))
+            ),
             sent_copies=[
                 warning
                 for item in to_trash

@@ -46,7 +46,7 @@ def retract(life: Life, at: Computer) -> None:
 
 def retract_item(life: Life, at: Computer, item: Any) -> None:
     words = life.all_words(at, item) | _words_left_behind(life, at, item)
-    reply = life.send(at, "POST", "retract", items=[item["item"]], archive=True, erase=True)
+    reply = life.send(at, "POST", "retract", items=[item["item"]], archive=item["in_circle"])
     _note_deleted_files(life, at, reply)
     life.removed(at, item, words)
 

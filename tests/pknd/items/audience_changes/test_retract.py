@@ -70,7 +70,7 @@ async def test_what_came_from_a_folder_is_taken_back_also_when_it_is_gone(tmp_pa
     async with anna.running() as daemon:
         await _import(anna, garden)
         shutil.rmtree(garden / "old")
-        old = RetractRequest(paths=(str(garden / "old"),), erase=True)
+        old = RetractRequest(paths=(str(garden / "old"),))
         planned = await _retracted(daemon, replace(old, dry_run=True))
         assert {one.audience for one in planned.items} == {"public"}
         assert (len(planned.items), len(await _titles(daemon))) == (40, 41)

@@ -32,7 +32,7 @@ WORD = b"zanzibarine"
 
 
 async def retract(person: Member, item: str) -> None:
-    async for _ in person.daemon.items.service.retract_all(RetractRequest(items=(item,), erase=True)):
+    async for _ in person.daemon.items.service.retract_all(RetractRequest(items=(item,))):
         pass
     await settle(1)
 

@@ -28,7 +28,7 @@ class LastImport:
     """The import's new items that are still stored, in no particular order."""
 
 
-def last_import(db: sqlite3.Connection) -> LastImport | None:
+def last_import(db: sqlite3.Connection, *, with_trashed: bool = False) -> LastImport | None:
     """Return the newest import that added items, if any."""
     row = db.execute(
         "SELECT number, began, paths FROM import_run"
@@ -38,8 +38,10 @@ def last_import(db: sqlite3.Connection) -> LastImport | None:
         return None
     items = db.execute(
         "SELECT item FROM import_item WHERE run = ?"
-        " AND EXISTS (SELECT 1 FROM record WHERE record.item = import_item.item AND head)",
-        (row[0],),
+        " AND (EXISTS (SELECT 1 FROM record WHERE record.item = import_item.item AND head)"
+        " OR ? AND EXISTS (SELECT 1 FROM item_state"
+        "  WHERE item_state.item = import_item.item AND trashed NOT NULL AND ended IS NULL))",
+        (row[0], with_trashed),
     )
     return LastImport(row[1], _decode_paths(row[2]), tuple(Cid(item) for (item,) in items))
 

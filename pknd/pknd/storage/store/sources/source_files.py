@@ -221,6 +221,15 @@ def set_sources_aside(db: sqlite3.Connection, item: Cid) -> None:
         mark_standalone(db, item)
 
 
+def trashed_items_from(db: sqlite3.Connection, root: Path) -> list[Cid]:
+    """List the items in the user's trash that came from the files at or below `root`."""
+    return [
+        Cid(bytes.fromhex(key))
+        for key, rows in TRASHED_SOURCES.members(db).items()
+        if any(Path(os.fsdecode(path)).is_relative_to(root) for path, *_ in rows)
+    ]
+
+
 def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
     """Bind a restored item to its files again, except those that have become other items meanwhile."""
     if rows := TRASHED_SOURCES.of(item).get(db):

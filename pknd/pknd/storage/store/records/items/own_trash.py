@@ -10,11 +10,12 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.items.audience_changes import earlier_items
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import decode_stored
+from pknd.storage.store.records.lookup import backlinks, decode_stored
 from pknd.storage.store.settings import OWNER_SQL
 
 IS_WITHDRAWAL = f"(kind = 'retraction' AND sets_trash AND understood AND +author = {OWNER_SQL})"
 """SQL condition on a record: it is a withdrawal, a retraction that only other people obey by deleting."""
+_MAX_LINKING_NOTES = 100
 
 
 def withdrawal_of(db: sqlite3.Connection, item: Cid) -> Record | None:
@@ -35,6 +36,17 @@ def own_trash(db: sqlite3.Connection) -> list[ItemState]:
     query = "SELECT item FROM item_state WHERE circle IS NULL AND trashed NOT NULL AND NOT along"
     rows = db.execute(query).fetchall()
     return [state for (item,) in rows if (state := state_of(db, item)).is_in_own_trash]
+
+
+def notes_with_trashed_files(db: sqlite3.Connection) -> list[Cid]:
+    """List the user's current notes that show a file which went into her trash along with a note."""
+    query = "SELECT item, owner FROM item_state WHERE circle IS NULL AND trashed NOT NULL AND along"
+    return [
+        note.record.item_id
+        for file, owner in db.execute(query).fetchall()
+        for note in backlinks(db, file, limit=_MAX_LINKING_NOTES)
+        if note.head and note.record.is_item and note.record.author == owner
+    ]
 
 
 def items_before_trash(db: sqlite3.Connection, item: Cid) -> list[Cid]:
