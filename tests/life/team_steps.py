@@ -46,7 +46,10 @@ def join_by_link(world: World, at: Machine) -> None:
     team = world.model.team
     guest = _chosen_by_admin(world, at, set(PEOPLE) - team.people - team.former)
     if team.link is None or team.link_maker == guest.person:
-        team.link, team.link_maker = at.ask("POST", "invitations", circle=TEAM)["invitation"], at.person
+        team.link, team.link_maker = (
+            at.ask("POST", "invitations", circle=TEAM, uses=100)["invitation"],
+            at.person,
+        )
     world.tell(f"{guest.name} joins {TEAM} by a link of {team.link_maker}")
     world.start(guest)
     _inform_all(world, at)

@@ -55,7 +55,7 @@ class World:
         team, founder = self.model.team, self.machines[FOUNDER]
         admin, member = self.chance.sample(others_than(FOUNDER), 2)
         founder.ask("POST", "circles", TEAM, "new", people=[])
-        team.link = founder.ask("POST", "invitations", circle=TEAM)["invitation"]
+        team.link = founder.ask("POST", "invitations", circle=TEAM, uses=100)["invitation"]
         for guest in (self.machines[admin], self.machines[member]):
             guest.ask("POST", "joins", invitation=team.link)
         wait_for("the guests to join", lambda: len(founder.team()) == 3)

@@ -65,7 +65,7 @@ class ApartWorld(World):
         self.start(self.helper)
         self.helper.listen = f"{LOOPBACK}:{self.helper.port}"
         self.helper.ask("POST", f"circles/{_TEAM}/new")
-        link = self.helper.ask("POST", "invitations", circle=_TEAM, reader=True)["invitation"]
+        link = self.helper.ask("POST", "invitations", circle=_TEAM, reader=True, uses=4)["invitation"]
         for computer in self.sleepers:
             self.wake(computer).ask("POST", "joins", invitation=link)
         for host, guest in self._FRIENDS:

@@ -84,7 +84,7 @@ class World:
 
     def _found_team(self, name: str, founder: Computer, *guests: Computer) -> None:
         founder.ask("POST", f"circles/{name}/new")
-        link = founder.ask("POST", "invitations", circle=name)["invitation"]
+        link = founder.ask("POST", "invitations", circle=name, uses=len(guests))["invitation"]
         for guest in guests:
             guest.ask("POST", "joins", invitation=link)
         settle()

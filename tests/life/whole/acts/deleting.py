@@ -22,7 +22,7 @@ def trash(life: Life, at: Computer) -> None:
 @act(2)
 def restore_from_trash(life: Life, at: Computer) -> None:
     item = life.pick_item(at, lambda item: item["trashed"], among=at.listed("trash"))
-    life.send(at, "PUT", f"items/{item['item']}", restore=True)
+    life.send(at, "POST", f"items/{item['item']}/restore", confirmed=True)
     life.wrote(at, item["item"], life.readers(at, item), copies=life.shown_words(item))
 
 
