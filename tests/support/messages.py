@@ -80,7 +80,7 @@ OPEN: list[m.Message] = [
     m.Changed("a" * 26 + "/aero"),
     m.Pull("a" * 26 + "/aero", (CID,), (b"t" * 16,)),
     m.Changes((b"block",), ((CID, b"b" * 80),), member=True, more=True, refused=True),
-    m.Host(("PKN1",), 60, "Bea", 90, 15, "a" * 26 + "/aero", reader=True, address="example.org:7867"),
+    m.Host(("PKN1",), 60, "Bea", "a" * 26 + "/aero", True, "example.org:7867", link_minutes=90, uses=15),
     m.Hosted(
         (m.HostedInvitation("PKN1", AuthorId(bytes(32)), "Bea", 5), m.HostedInvitation("PKN2")), helper=True
     ),

@@ -25,10 +25,11 @@ _LINES_RESERVED_BESIDE_QR = 5
 def _invite_command(invitation: Invitation) -> str:
     if invitation.circle is None:
         return typed("device invite" if invitation.kind == "device" else "invite")
-    options = " --reader" if invitation.reader else ""
-    if invitation.uses > 1:
-        options += f" --uses {invitation.uses}"
-    return typed("invite --team {}" + options, invitation.circle)
+    pattern = "invite --team {} --reader" if invitation.reader else "invite --team {}"
+    if invitation.uses <= 1:
+        return typed(pattern, invitation.circle)
+    pattern += " --uses {}"
+    return typed(pattern, invitation.circle, invitation.uses)
 
 
 def ways_to_guest(invitation: Invitation) -> list[str]:

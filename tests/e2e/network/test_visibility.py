@@ -134,7 +134,7 @@ def test_a_newcomer_meets_an_old_home_and_an_upgraded_one_in_their_office(tmp_pa
         with running(anna, olga, nina):
             wait_for("Nina to meet Anna", lambda: nina.online() == 1)
             wait_for("the refusal", lambda: nina.get("peers")["silent_nearby"] == 1)
-            assert "an owner can invite you, or run `pkn visible on`" in nina.run("peers").stderr
+            assert "an owner can invite you, or run pkn visible on" in nina.run("peers").stderr
             assert "Not answering strangers: 1 computer" in browse(nina, "/people")
             assert olga.pkn("config", "get", "hidden")["value"] == "automatic"
             wait_for("the count", lambda: olga.get("peers")["unknown_nearby"] == 2)

@@ -34,7 +34,11 @@ DETAIL = m.HitDetail(
 ASK = next(message for message in OPEN if isinstance(message, m.Ask))
 EXAMPLES = [
     *HANDSHAKE,
-    *OPEN,
+    # The release ignores the fields that are newer.
+    *(
+        replace(message, link_minutes=0, uses=0) if isinstance(message, m.Host) else message
+        for message in OPEN
+    ),
     m.Close(4000, "bye", b"removal"),
     m.Want(2, 1, (), knows_others=True),
     m.Answers((m.AnswerHit(CID, 1, "text", (), confirmed=False, detail=DETAIL),), 1, slack_ms=50),
@@ -42,7 +46,7 @@ EXAMPLES = [
     replace(ASK, dated_from="2019", dated_until="2020-03-01"),
 ]
 ABSENT = object()
-ODD_VALUES = [ABSENT, 0, 1, -1, 7, False, True, "", "é", b"", b"x", HASH, KEY, [], [[]], [0], {}]
+ODD_VALUES = [ABSENT, 0, 1, -1, 9, False, True, "", "é", b"", b"x", HASH, KEY, [], [[]], [0], {}]
 ODD_VALUES += [CidLink(CID), CidLink(raw_cid(b"y"))]
 
 

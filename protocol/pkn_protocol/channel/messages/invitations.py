@@ -85,13 +85,13 @@ class Host(Message):
     minutes: int = wire(integer(1, 2**20), default=0)
     """The lifetime of a new invitation for a friend, or 0 if none is wanted."""
     petname: str = wire(_NAME, default="")
-    link_minutes: int = wire(integer(1, 2**20), default=0)
-    """The lifetime of a new link into `circle`. A server that counts no uses ignores it."""
-    uses: int = wire(integer(1, 2**16), default=0)
     circle: str = wire(CIRCLE, default="")
     reader: bool = wire(FLAG, default=False)
     address: str = wire(_NAME, default="")
     """The server's address as the asker has dialled it, if that is on the internet."""
+    link_minutes: int = wire(integer(1, 2**20), default=0)
+    """The lifetime of a new link into `circle`. A server that counts no uses ignores it."""
+    uses: int = wire(integer(1, 2**16), default=0)
 
 
 @wire_class
