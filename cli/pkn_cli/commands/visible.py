@@ -26,6 +26,7 @@ def visible() -> None:
 
     There, any computer with pkn gets your name and your public items, and appears in pkn peers. Everywhere
     else, and on the internet, only people whom you know or have invited get an answer.
+    Other users of this computer see you too, unless you run pkn config set hidden true.
     """
 
 
@@ -66,7 +67,7 @@ def _print_networks(app: App, visibility: Visibility) -> None:
     if rows:
         print_table(["network", "visible", "here", "router", "id"], rows, flexible=1)
     else:
-        app.note("pkn listens in no local network, and you have chosen none")
+        app.note("strangers see you in no network, since pkn listens in none")
     for network in visibility.networks:
         if network.temporary:
             app.note(f"you are visible in {network.addresses} {TEMPORARY}")

@@ -23,7 +23,7 @@ DAY_MS = 86_400_000
 ROUND_SECONDS = 30
 RETRY_SECONDS = 70
 WAITS = "waits until an admin lets you in"
-REFUSED = "no admin lets you in"
+REFUSED = "you will not be let in by it"
 
 
 def people(folder, *names):
@@ -71,7 +71,8 @@ def test_further_guests_wait_and_are_admitted_or_refused(tmp_path):
         assert (waiting(anna), waiting(bea)) == (["Sam", "Tom"], [])
         assert bea.run("team", "admit", "works", id_of(sam)).returncode == 1
         # Anybody can call herself Sam.
-        assert anna.run("team", "admit", "works", "Sam").returncode == 1
+        by_name = anna.run("team", "admit", "works", "Sam")
+        assert by_name.returncode == 1 and "by the key" in by_name.stderr and "trust" not in by_name.stderr
         unasked = anna.run("team", "admit", "works", "--all")
         assert unasked.returncode == 1 and "--yes" in unasked.stderr and waiting(anna) == ["Sam", "Tom"]
 

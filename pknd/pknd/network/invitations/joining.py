@@ -205,7 +205,7 @@ class JoinAttempt:
 def _explain_refusal(attempt: JoinAttempt, state: m.JoinState) -> str:
     message = _REFUSAL_MESSAGES[state]
     is_used_link = state is m.JoinState.USED and attempt.content.kind is Kind.CIRCLE
-    return f"{message}, and no admin lets you in" if is_used_link else message
+    return f"{message}, and you will not be let in by it" if is_used_link else message
 
 
 class _InvitationGivenUp(Exception):

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import sqlite3
+from collections.abc import Iterator, Mapping
 
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import count
 from pkn_protocol.control.circles import Guest
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import Alert
-from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.teams.changes import GuestRequest
 from pkn_protocol.teams.team import LogCircle
+from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.references import find_person, short_key
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.social.people import holder_of_petname
 
 
 def list_guests(view: PeopleView, now: int, circle: str | None = None) -> tuple[Guest, ...]:
@@ -29,6 +35,17 @@ def list_guests(view: PeopleView, now: int, circle: str | None = None) -> tuple[
         for person, request in team.waiting_guests(now).items()
         if person not in view.blocked
     )
+
+
+def find_guest(
+    db: sqlite3.Connection, view: PeopleView, typed: str, waiting: Mapping[AuthorId, GuestRequest]
+) -> AuthorId:
+    """Resolve a guest's key. The usual advice for a claimed name, to trust that person, is wrong here."""
+    keys = [short_key(guest) for guest, request in waiting.items() if request.name == typed]
+    if keys and holder_of_petname(db, typed) is None:
+        problem = f"{typed!r} is only a name that a guest claims"
+        raise DomainError(ErrorCode.NO_SUCH_PERSON, problem, f"name the guest by the key: {', '.join(keys)}")
+    return find_person(db, view, typed, waiting)
 
 
 def guest_alerts(view: PeopleView, now: int) -> Iterator[Alert]:
