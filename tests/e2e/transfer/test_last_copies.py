@@ -61,6 +61,7 @@ async def test_an_export_keeps_items_and_versions_that_a_restore_lost(tmp_path: 
         assert not files_with(out, b"Oops") and not list(out.rglob("*earlier*"))
     go_back(anna)
     async with anna.running():
+        await anna.daemon.frontends.review.resume()
         await ask(anna, "POST", "items", text="A namesake.", title="Leek", audience="public")
         summary = await export(anna, form, out)
         assert summary.get("earlier") or len(summary["last_copies"]) == 2

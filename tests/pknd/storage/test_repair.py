@@ -379,5 +379,6 @@ async def test_texts_that_a_backup_lacks_come_back_with_their_files(tmp_path: Pa
     no_header(anna.folder / "pkn.db")
     assert sorted(repair(anna.folder, now=anna.now()).texts) == [f"Long {number}" for number in range(3)]
     async with anna.running() as daemon:
+        await daemon.frontends.review.resume()
         await imported(anna, notes)
         assert all(one.have_payload for one in (await daemon.items.service.list_items(ListFilter())).items)
