@@ -419,7 +419,7 @@ class Items:
                 if state.is_withdrawn:
                     next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
                     raise DomainError(ErrorCode.WIDENS, "its readers would get it again", next_step)
-                files = trashed_attachments(db, [state.item])
+                files = trashed_attachments(db, [state.item] if state.is_in_own_trash else [])
                 states = (state, *(file for file in files if not file.is_withdrawn))
                 return (
                     target,
