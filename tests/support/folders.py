@@ -27,7 +27,7 @@ async def imported(
     def run() -> dict[str, Any]:
         client = pkn_client.connect(one.folder)
         body = {"paths": [str(path) for path in paths], **request}
-        with client.consenting(*(["all"] if allows_secrets else [])):
+        with client.consenting("readers", *(["all"] if allows_secrets else [])):
             *_, last = client.stream("POST", "/v1/import", body=body)
         return dict(last["summary"])
 

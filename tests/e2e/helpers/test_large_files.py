@@ -143,8 +143,8 @@ def test_each_mark_says_why_the_helper_does_not_carry_it(readers, tmp_path):
         assert sorted(mark.partition("; ")[2] for mark in marks(anna)) == [
             "Server carries only the summary, so the rest waits until a friend is online with you",
             "Server carries that only for friends who are in a team with you both",
+            "Server carries that only for friends who are in a team with you both",
             "Server is not in this team, and carries nothing of it",
-            "it may not reach Ben, since Server is in no team with them",
         ]
         with awake(ben):
             ben.connect(anna)

@@ -179,7 +179,7 @@ def test_nothing_is_left_while_sharing_is_paused(friends):
     with awake(anna):
         now = anna.inside.now()
         Background.current().run(anna.inside.env.store.pause.on_unknown_own_record(now, now=now))
-        anna.publish(NOTE, "--to", "Ben")
+        anna.publish(NOTE, "--to", "Ben", "--yes")
         settle()
         assert parcels_at(server) == 0
         assert "nothing is left with Server while sharing is paused" in marks(anna)[0]

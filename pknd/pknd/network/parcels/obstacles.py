@@ -32,9 +32,8 @@ def explain_unleft(
     """Explain records for named or trusted people that the rules keep out of parcels."""
     names = view.join_names(helpers)
     readers = view.readers(audience) - view.blocked
-    if audience == TRUSTED and not any(
-        _share_team(view, helper, reader) for helper in helpers for reader in readers
-    ):
+    needs_team = audience == TRUSTED or view.confidants.isdisjoint(helpers)
+    if needs_team and not any(_share_team(view, helper, reader) for helper in helpers for reader in readers):
         return f"{names} carries that only for friends who are in a team with you both"
     if readers.isdisjoint(unleft.addressable):
         return f"no computer of {view.join_names(readers)} is known yet, so nothing can be left with {names}"
