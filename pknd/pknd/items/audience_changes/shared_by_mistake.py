@@ -93,6 +93,9 @@ class SharedByMistake:
             if stored is None or leak_kind not in (LeakKind.TAG, LeakKind.ATTACHMENT):
                 continue
             item = stored.record.item_id
+            state = state_of(db, item)
+            if state.is_withdrawn:
+                continue
             title = body_of(stored.record).title
             if not (
                 self._is_shared_on_purpose(db, stored)
@@ -105,7 +108,6 @@ class SharedByMistake:
                     else "only notes for fewer people show it"
                 )
                 readers = describe_audience(people, stored.record.audience or PUBLIC)
-                state = state_of(db, item)
                 # If the item's file has become another item, that item is private already.
                 can_move = state.heads and not (
                     state.is_trashed or is_former_item(db, item) or has_other_authors(db, people, state)
@@ -141,7 +143,11 @@ class SharedByMistake:
         if self._mails is None:
             self._mails = SHARED_STORE_MAILS.get(db) or []
         states = [(state_of(db, parse_cid(item)), folder) for item, folder in self._mails]
-        shared = [(state, folder) for state, folder in states if state.heads and not state.ended]
+        shared = [
+            (state, folder)
+            for state, folder in states
+            if state.heads and not (state.ended or state.is_withdrawn)
+        ]
         # A store may have thousands of mails, and `status` need not read those that were taken back again.
         self._mails = [(cid_text(state.item), folder) for state, folder in shared]
         if not shared:
@@ -160,7 +166,9 @@ def _comment_alerts(db: sqlite3.Connection) -> Iterator[Alert]:
     named_items = set()
     for version in reversed(SHARED_HIDDEN_COMMENTS.get(db) or ()):
         stored = get_record(db, parse_cid(version))
-        if stored is not None and stored.record.item_id not in named_items:
+        if stored is None or state_of(db, stored.record.item_id).is_withdrawn:
+            continue
+        if stored.record.item_id not in named_items:
             named_items.add(stored.record.item_id)
             text = f"{body_of(stored.record).title!r} was shared with its hidden comments"
             yield AlertKind.HIDDEN_COMMENTS.fault(text, item=cid_text(stored.record.item_id))
