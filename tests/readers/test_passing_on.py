@@ -121,8 +121,8 @@ def test_bens_question_to_the_staff_goes_on_to_one_other_contact_or_team(name, r
         (ME, "public", {ME, BEN, FINN, DORA, STRANGER}),
         (ME, "trusted", {ME, BEN, FINN}),
         (ME, "staff", {ME, BEN, DORA}),
-        (FINN, "public", {ME, BEN, FINN, DORA, STRANGER}),
-        (FINN, "trusted", {ME, BEN, FINN, DORA, STRANGER}),
+        (FINN, "public", {ME, BEN, FINN}),
+        (FINN, "trusted", {ME, BEN, FINN}),
         (DORA, "public", {ME, BEN, FINN, DORA}),
         (STRANGER, "public", {STRANGER}),
     ],
@@ -131,4 +131,5 @@ def test_bens_question_to_the_staff_goes_on_to_one_other_contact_or_team(name, r
 def test_a_note_answers_only_those_with_its_key_who_may_know_of_it(author, audience, readers):
     view = people(distances={ME: 0, BEN: 1, CARLA: 1, FINN: 1})
     group = DocumentGroup(author, None if audience == "public" else AUDIENCES[audience], b"", "en")
-    assert {asker for asker in (ME, BEN, FINN, DORA, STRANGER) if _may_read(view, asker, group)} == readers
+    askers = (asker for asker in (ME, BEN, FINN, DORA, STRANGER) if author in view.authors_shown_to(asker))
+    assert {asker for asker in askers if _may_read(view, asker, group)} == readers
