@@ -35,7 +35,7 @@ POST:circles/{circle}/mailbox/guests PUT:circles/{circle}/searches PUT:circles/{
 POST:joins PUT:circles/{circle}/mailbox POST:circles/{circle}/mailbox/end POST:watched POST:watched/remove
 POST:items/{item}/merge GET:items/{item}/changes POST:people/{person}/vouch GET:peers/{device}
 POST:peers/connect POST:items/{item}/readers PUT:items/{item}/rating POST:items/{item}/tags
-POST:items/{item}/restore POST:circles/{circle}/admit POST:circles/{circle}/refuse
+POST:items/{item}/restore POST:circles/{circle}/admit POST:circles/{circle}/refuse POST:visibility
 POST:items/{item}/enclosures/preview POST:items/{item}/enclosures POST:items/{item}/introduction
 POST:items/{item}/share POST:circles/{circle}/role POST:items/{item}/sign-offs/requests
 POST:items/{item}/sign-offs/reminders POST:items/{item}/sign-offs/end POST:items/{item}/sign-offs/text
