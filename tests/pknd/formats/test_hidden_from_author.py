@@ -29,6 +29,8 @@ def hidden_in(name: str, text: str) -> tuple[HiddenContent, ...]:
     "text",
     [
         "[//]: # (They will haggle)",
+        "[terms]: #terms\n(They will haggle)",
+        "[terms]: #terms\n\n(They will haggle)",
         '[comment]: <> "haggle"',
         "[They will haggle]: #",
         "[^1]: They will haggle.",

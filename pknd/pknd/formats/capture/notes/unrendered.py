@@ -17,7 +17,8 @@ _WORD = lazy_pattern(r"[^\W\d_]{2}")
 _PHRASE = lazy_pattern(r"[^\W\d_]{2} [^\W\d_]{1,30}+ [^\W\d_]{2}|[\u3040-\u9fff]{5}")
 _DEFINITION = lazy_pattern(
     r"^[ >]{0,8}+(?:[-*] )?\[(?P<label>[^\[\]]{1,999}+)\]:[ \t]*+(?P<target><[^<>\n]*+>|\S++)"
-    r"""(?:\s{1,9}+(?P<title>"[^"]{0,999}+"|'[^']{0,999}+'|\([^()]{0,999}+\)))?[ \t]*+$""",
+    r"(?:(?=\s)[ \t]*+\n?[ \t]*+"  # After an empty line, it would be a paragraph.
+    r"""(?P<title>"[^"]{0,999}+"|'[^']{0,999}+'|\([^()]{0,999}+\)))?[ \t]*+$""",
     re.MULTILINE,
 )
 _FOOTNOTE = lazy_pattern(r"^ {0,3}\[(\^[^\[\]\s]{1,99}+)\]:([^\n]*+)", re.MULTILINE)
