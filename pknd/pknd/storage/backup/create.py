@@ -67,9 +67,6 @@ _BYTES_PER_OVERHEAD_BYTE = 10_000
 class DriveFull(DomainError):
     """The drive that should get the backup has no room for it."""
 
-    missing_bytes = 0
-    """The part of the backup that was not yet written."""
-
 
 @value_class
 class BackupReport:
@@ -175,9 +172,7 @@ def _explaining_drive_errors(home: Home, folder: Path, archive: _Archive) -> Ite
             raise
         explained = explain_drive_error(error, folder, archive.file_bytes)
         if error.errno in FULL_DRIVE_ERRNOS:
-            refusal = DriveFull(explained.code, explained.message, explained.hint)
-            refusal.missing_bytes = archive.unsaved_bytes
-            raise refusal from error
+            raise DriveFull(explained.code, explained.message, explained.hint) from error
         raise explained from error
 
 
@@ -272,10 +267,6 @@ class _Archive:
         overhead = len(sizes) * _BYTES_PER_ENTRY + self._content_bytes // _BYTES_PER_OVERHEAD_BYTE
         self.file_bytes = self._content_bytes + overhead + _FIXED_OVERHEAD_BYTES
         """An upper estimate of the backup's size."""
-
-    @property
-    def unsaved_bytes(self) -> int:
-        return self._content_bytes - self._saved_bytes
 
     def list_lacks(self) -> list[Lack]:
         return list_lacks(self._db, self._author, rows_using(self._db, self.changed_blocks), self.damage)

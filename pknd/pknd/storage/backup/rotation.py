@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from hashlib import blake2b
 from pathlib import Path
 
+from pkn_system import system
 from pknd.storage.backup.completeness import (
     INCOMPLETE_SUFFIX,
     may_hold_unique_data,
@@ -17,7 +18,7 @@ from pknd.storage.backup.completeness import (
 )
 from pknd.storage.backup.contents import Lack, Progress
 from pknd.storage.backup.create import BackupReport, DriveFull, make_backup
-from pknd.storage.backup.places import check_drive, explain_drive_error
+from pknd.storage.backup.places import FULL_DRIVE_ERRNOS, check_drive, explain_drive_error
 from pknd.storage.backup.thinning import RECENT_BACKUPS, choose_aged, rank_for_deletion
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import read_author_id, read_device_key
@@ -27,6 +28,8 @@ from pknd.storage.store.settings import NIGHTLY_BACKUP, RESTORED_AT
 
 _DAY_MS = 24 * 3_600_000
 _TIME_FORMAT = "%Y%m%dT%H%M%SZ"
+_MIN_PROBE_BYTES = 4096
+_PROBE_CHUNK_BYTES = 1024 * 1024
 
 
 def add_backup(
@@ -62,8 +65,8 @@ def add_backup(
         raise explain_drive_error(error, folder, 0) from error
     try:
         report = make()
-    except DriveFull as refusal:
-        if not series.make_room_under_quota(refusal.missing_bytes):
+    except DriveFull:
+        if not series.make_room_under_quota(random_bytes, progress):
             raise
         report = make()
     series.thin_out(report)
@@ -105,13 +108,40 @@ class _BackupSeries:
         if usage.total and usage.free < needed_bytes:
             self._free(needed_bytes - usage.free)
 
-    def make_room_under_quota(self, missing_bytes: int) -> bool:
+    def make_room_under_quota(self, random_bytes: Callable[[int], bytes], progress: Progress) -> bool:
         """Delete old backups on a drive that is full, although it reports enough room."""
         usage = shutil.disk_usage(self._folder)
         if usage.total and usage.free < self._needed_bytes:
             return False
-        # A network drive may refuse only at the end, and not say how much is missing.
-        return self._free(max(missing_bytes, 1))
+        try:
+            room = self._measure_room(random_bytes(_PROBE_CHUNK_BYTES), progress)
+            self.delete_unfinished()
+        except OSError as error:
+            raise explain_drive_error(error, self._folder, self._needed_bytes) from error
+        # A drive that takes nothing may be any amount over its quota.
+        return room > 0 and self._free(self._needed_bytes - room)
+
+    def _measure_room(self, chunk: bytes, progress: Progress) -> int:
+        """Fill the drive with files of halving sizes, and return how many bytes it has taken.
+
+        A network drive may refuse a file only when it is closed, and not say how much is missing.
+        """
+        room = 0
+        probe_bytes = self._needed_bytes
+        while (probe_bytes := probe_bytes // 2) >= _MIN_PROBE_BYTES:
+            probe = self._folder / f".{self._prefix}{probe_bytes}.new"
+            try:
+                with probe.open("wb", buffering=0) as file:
+                    while file.tell() < probe_bytes:
+                        file.write(chunk[: probe_bytes - file.tell()])
+                        progress(room + file.tell(), self._needed_bytes, "measuring the room")
+                    system.sync_file(file.fileno())
+                room += probe_bytes
+            except OSError as error:
+                probe.unlink(missing_ok=True)
+                if error.errno not in FULL_DRIVE_ERRNOS:
+                    raise
+        return room
 
     def _free(self, wanted_bytes: int) -> bool:
         """Delete spare backups, and tell whether that was done. None goes if all are too few."""

@@ -160,8 +160,11 @@ async def test_a_full_drive_loses_old_backups_but_never_the_last(
     before = set(drive.iterdir())
     with pytest.raises(DomainError, match="is full"):
         back_up_night(anna, 6)
-    assert {made[-1]} <= set(drive.iterdir()) <= before
-    assert reports_room or set(drive.iterdir()) == before, "deleting would not have helped"
+    assert set(drive.iterdir()) == before, "deleting would not have helped"
+    room = 0
+    with pytest.raises(DomainError, match="is full"):
+        back_up_night(anna, 7)
+    assert set(drive.iterdir()) == before
 
 
 @pytest.mark.slow
