@@ -13,6 +13,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.teams import continuations
+from tests.support.authoring import text_of
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, key, meet, readable, write
 from tests.support.settling import settle
@@ -210,6 +211,30 @@ async def test_a_continuation_edits_the_pages_from_before_it_but_no_later_ones(
             await chiara.daemon.items.service.edit(secret, EditRequest(title="Our secret"))
         await settle()
         assert titles(dario) == {"Manual"}
+
+
+async def test_the_old_teams_later_edit_stays_out_of_a_continuation(team: Team) -> None:
+    anna, bruno, chiara, handbook, _ = team
+    items = chiara.daemon.items.service
+    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
+    await settle()
+    secret = await anna.daemon.items.service.edit(handbook, EditRequest(text="# Handbook\n\nSecret.\n"))
+    await settle()
+    await bruno.daemon.social.circles.continue_circle("aero", YES)
+    await admit(bruno, chiara, yes=True)
+    await settle()
+    with pytest.raises(DomainError, match="an earlier team of this name"):
+        await items.edit(handbook, EditRequest(text="# Handbook\n\nSecret.\n\nMore.\n", base=secret.id))
+    with pytest.raises(DomainError, match="an earlier team of this name"):
+        await items.edit(secret.id, EditRequest(restore=True))
+    await items.edit(handbook, EditRequest(title="Manual"))
+    await settle()
+    assert titles(bruno) == titles(chiara) == {"Manual"}
+    assert "Secret" not in await text_of(bruno.daemon, handbook)
+    await chiara.daemon.social.circles.join("Anna/aero", YES)
+    await settle()
+    assert titles(chiara) == {"Handbook"}
+    assert "Secret" in await text_of(chiara.daemon, handbook)
 
 
 async def test_a_page_of_a_left_continuation_does_not_stop_an_erasure_of_words(team: Team) -> None:

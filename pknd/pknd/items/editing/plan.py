@@ -18,7 +18,12 @@ from pknd.base.errors import DomainError
 from pknd.items.contents.hidden_comments import stays_hidden
 from pknd.items.versions.editors import check_may_edit, check_not_ended, check_not_late, controls_item
 from pknd.items.versions.item_text import ItemText, load_versions, merge_version_texts, read_merged_text
-from pknd.items.versions.successors import find_replaced_ids, find_versions_by_id, kind_after_edit
+from pknd.items.versions.successors import (
+    check_written_for_present_team,
+    find_replaced_ids,
+    find_versions_by_id,
+    kind_after_edit,
+)
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.deleting.drops import is_level_proven
@@ -95,6 +100,7 @@ def plan_edit(
         bases = load_versions(db, state.text_merge.merged[:1] if base is None else base.ids)
         replaced = [version.record.id for version in bases]
     else:
+        check_written_for_present_team(db, target)
         bases = [target]
         base = merge_version_texts(db, files, [target])
         # Only a restore replaces later versions. It also discards the unmerged heads.

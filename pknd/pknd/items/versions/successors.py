@@ -17,14 +17,14 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.audience_changes import replacement_in_range, replacement_or_trashed
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.social.teams import rival_epoch_tags
 
 
 def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[StoredRecord]:
     """Find the versions of an item that have these ids, newest first.
 
     Raises:
-        DomainError: a version is not stored, or the item's audience has changed since that version was
-            written.
+        DomainError: a version is not stored, or was written for other readers than the item now has.
     """
     versions = []
     for version_id in set(ids):
@@ -43,8 +43,16 @@ def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -
                 problem = "its readers were changed while you wrote, so nothing was saved"
                 raise DomainError(ErrorCode.NO_SUCH_ITEM, problem, Notice("see who reads it now", next_step))
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit it again")
+        check_written_for_present_team(db, stored)
         versions.append(stored)
     return sorted(versions, key=lambda version: (version.record.time, version.record.id), reverse=True)
+
+
+def check_written_for_present_team(db: sqlite3.Connection, version: StoredRecord) -> None:
+    """Raise DomainError if an edit of this version would pass it on to the other side of a split team."""
+    if version.scope in rival_epoch_tags(db, version.record.audience or ""):
+        problem = "this version was written for an earlier team of this name"
+        raise DomainError(ErrorCode.CONFLICT, problem, "copy the words that its present members may read")
 
 
 def kind_after_edit(state: ItemState, edited: Record) -> Kind:

@@ -40,7 +40,17 @@ def choose_log_root(db: sqlite3.Connection, circle: str, root: bytes) -> None:
 
     A circle has several logs if an admin has begun it anew; see `continuations`.
     """
+    if root != (CONTINUATION_ROOT.of(circle).get(db) or ORIGINAL):
+        _mark_items_stale(db, circle)
     CONTINUATION_ROOT.of(circle).put(db, root)
+
+
+def _mark_items_stale(db: sqlite3.Connection, circle: str) -> None:
+    """Have a circle's items computed again, since their states depend on `rival_epoch_tags`."""
+    db.execute(
+        "REPLACE INTO stale_item (item, by_records) SELECT item, 1 FROM item_state WHERE circle = ?",
+        (circle,),
+    )
 
 
 def chosen_log_roots(db: sqlite3.Connection) -> dict[str, bytes]:
@@ -58,6 +68,35 @@ def continuations(db: sqlite3.Connection) -> list[LogCircle]:
     return [
         team for circle, root in rows.fetchall() if (team := team_from_root(db, circle, root)) is not None
     ]
+
+
+def present_epoch_tags(circle: AnyCircle) -> set[bytes]:
+    return set(circle.epochs if isinstance(circle, LogCircle) else circle.epoch_tags_in_order())
+
+
+def rival_epoch_tags(db: sqlite3.Connection, audience: str) -> set[bytes]:
+    """List the epochs that only the other sides of a split team have, which the user does not follow."""
+    query = "SELECT DISTINCT root FROM circle_change WHERE circle = ? AND root > x''"
+    roots = db.execute(query, (audience,)).fetchall()
+    if not roots or (circle := known_circle(db, audience)) is None:
+        return set()
+    tags = {tag for (root,) in roots if (team := team_from_root(db, audience, root)) for tag in team.epochs}
+    if isinstance(circle, LogCircle) and (original := team_from_root(db, audience, ORIGINAL)) is not None:
+        tags.update(_list_tags_after_split(original, circle))
+    return tags - present_epoch_tags(circle)
+
+
+def _list_tags_after_split(original: LogCircle, continuation: LogCircle) -> set[bytes]:
+    """List the original's epochs that precede none of those which the continuation has taken over.
+
+    The earlier ones are the team's own past, even if the continuation's founder cannot read them.
+    """
+    common_keys = [key for tag, key in original.epochs.items() if tag in continuation.epochs]
+    return {
+        tag
+        for tag, key in original.epochs.items()
+        if not any(common_key == key or original.log.knows(common_key, key) for common_key in common_keys)
+    }
 
 
 def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> LogCircle | None:
@@ -151,6 +190,11 @@ def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, root
     if root == ORIGINAL:
         for circle in {change.circle for change in changes}:
             HAS_LOG.of(circle).put(db, True)
+    else:
+        # Another device's choice may have come before these changes.
+        for circle in {change.circle for change in changes if isinstance(change.act, OldEpoch)}:
+            if CONTINUATION_ROOT.of(circle).get(db) == root:
+                _mark_items_stale(db, circle)
 
 
 def device_blocks(db: sqlite3.Connection, changes: Iterable[Change]) -> list[bytes]:
