@@ -7,6 +7,7 @@ import pytest
 
 from pknd.followed_folders.attachments import find_waiting_attachments
 from tests.support.folders import KALE, imported, items, write
+from tests.support.following import following
 from tests.support.page import anna
 
 pytestmark = pytest.mark.usefixtures("imports_for_friends")
@@ -127,6 +128,28 @@ async def test_an_unmarked_note_is_shared_by_name_and_stays_shared(anna, tmp_pat
     await imported(anna, write(graph, {"pages/kale.md": f"{KALE}Pick it late."}), audience="trusted")
     found = await items(anna)
     assert [item.audience for item in (*found["Kale"], *found["Monday"])] == ["trusted", "private"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("settings", "mark"),
+    [(LOGSEQ, "public:: true\n\n"), (LOGSEQ, "#+public: true\n\n"), (QUARTZ, "---\npublish: true\n---\n")],
+)
+async def test_a_note_that_loses_its_mark_becomes_private(anna, tmp_path, settings, mark):
+    graph = write(tmp_path / "a", settings | {"content/kale.md": mark + KALE})
+    await imported(anna, graph, audience="trusted")
+    summary = await imported(anna, write(graph, {"content/kale.md": f"{KALE}Doubts."}), audience="trusted")
+    assert summary["by_audience"] == {"private": 1}
+    assert [(item["audience"], item["too_wide"]) for item in summary["left"]] == [("trusted", True)]
+
+
+@pytest.mark.slow
+async def test_a_followed_note_that_loses_only_its_mark_becomes_private(tmp_path):
+    files = QUARTZ | {"content/kale.md": f"---\npublish: true\n---\n{KALE}"}
+    async with following(tmp_path, files) as garden:
+        write(garden.folder, {"content/kale.md": KALE})
+        await garden.rests()
+        assert [(item.now, item.too_wide) for item in (await garden.state()).left] == [("private", True)]
 
 
 @pytest.mark.slow

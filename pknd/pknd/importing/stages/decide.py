@@ -130,7 +130,7 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
             lambda db: check_doubted_files(db, scan, matched.discovered_sources, job.people.me)
         )
         scan.add_limits(doubts.items())
-    scan.add_limits(limit_unmarked_files(job, scan))
+    scan.add_limits(store.read_blocking(lambda db: list(limit_unmarked_files(db, job, scan))))
     content_check = store.read_blocking(lambda db: ContentCheck(db, job, scan))
     scan.add_consents(Cause.CREDENTIAL, content_check.list_allowed_credentials())
     scan.add_consents(Cause.UNSHOWN, content_check.list_consents())
