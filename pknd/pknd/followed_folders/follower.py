@@ -51,7 +51,6 @@ from pknd.followed_folders.scan import (
 from pknd.followed_folders.unseen_warnings import UnseenWarnings
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
-from pknd.formats.media.facts import COVERED_PICTURE_PREFIX
 from pknd.importing.file_selection import SelectedFiles, waiting_folders
 from pknd.importing.import_files import Importer
 from pknd.importing.kept_back.merge_conflicts import CONFLICT_IN_CODE_NOTICE
@@ -131,10 +130,6 @@ class FolderFollower:
         self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
         self._noted_items: dict[str, Cid | None] = {}
         """The item that each file of `file_notes` had. A note holds only while its file has that item."""
-        self.picture_warnings: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
-        """Warnings of covered pictures in shared files. No other note on a file takes their place."""
-        self.unreported_picture_paths: set[str] = set()
-        """The files whose warning of a covered picture the user has not been shown yet."""
         self.unreported_notes: dict[str, Notice] = {}
         """Notices of credentials and of items that a new rule covers, which the user has not seen yet."""
         self.narrowing_warnings = UnseenWarnings(
@@ -550,8 +545,6 @@ class FolderFollower:
         await self._take_changes(scan_result, now, first_event_at)
         for path in self.file_notes.keys() - scan_result.stamps.keys():
             del self.file_notes[path]
-        for path in self.picture_warnings.keys() - scan_result.stamps.keys():
-            del self.picture_warnings[path]
         await self._forget_stale_stamps(scan_result)
         # The other stamps would only take memory until the next scan.
         scan_result.stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
@@ -659,7 +652,6 @@ class FolderFollower:
         if selection.files or is_pruning:
             for file in selection.files:
                 self.file_notes.pop(format_path(file.path), None)
-                self.picture_warnings.pop(format_path(file.path), None)
                 self.unreported_notes.pop(format_path(file.path), None)
             try:
                 summary = await self._import(self._build_request(prune=True), selection)
@@ -763,10 +755,7 @@ class FolderFollower:
                 continue  # The store says which links are dead now.
             if isinstance(note, Notice) and note.code in (NoticeCode.CREDENTIAL, NoticeCode.NEW_RULE):
                 self.unreported_notes[file_note.path] = note
-            if file_note.note.startswith(COVERED_PICTURE_PREFIX):
-                self.picture_warnings[file_note.path] = file_note.note
-                self.unreported_picture_paths.add(file_note.path)
-            elif file_note.note.startswith(SENT_COPY_PREFIX):
+            if file_note.note.startswith(SENT_COPY_PREFIX):
                 self.changed_sent_paths.add(file_note.path)
             else:
                 other_notes.append(file_note)

@@ -250,9 +250,6 @@ class FollowedFolderService:
             if early_paths := await self._find_shared_early(follower):
                 text = f"{early_paths[0]} was shared before pkn could tell that it belongs to an export"
                 alerts.append(AlertKind.FOLDER_EXPORT_SHARED.fault(text))
-            if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
-                text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
-                alerts.append(AlertKind.FOLDER_COVERED_PICTURE.fault(text))
             if warnings := await follower.narrowing_warnings.list_lines():
                 alerts.append(AlertKind.FOLDER_NARROWED.note(summarise_names(warnings, 3)))
             notes = [
@@ -432,12 +429,8 @@ class FollowedFolderService:
 
         await follower.forget_outdated_notes()
         narrowed = await follower.narrowing_warnings.take()
-        paths_and_notes = (
-            *follower.picture_warnings.items(),
-            *(narrowed | dict(follower.file_notes) | follower.unreported_notes).items(),
-        )
-        notes = [FileNote(path, note) for path, note in paths_and_notes]
-        follower.unreported_picture_paths.clear()
+        note_by_path = narrowed | dict(follower.file_notes) | follower.unreported_notes
+        notes = [FileNote(path, note) for path, note in note_by_path.items()]
         await self._mark_notes_reported(follower)
         store = self._env.store
         dead_links = await store.read(lambda db: list(stored_dead_links(db, store.files, folder.path)))

@@ -21,7 +21,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.comments import MARKDOWN
-from pknd.formats.hidden_content import Aside
+from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.reader import MediaReader
 from pknd.items.contents.findings import (
     UNCHECKED,
@@ -46,6 +46,8 @@ from pknd.storage.store.settings import SHARED_FINDINGS
 
 _MAX_READ_BYTES = 64 * 1024 * 1024
 """Size of the largest stored file that is read into memory for a check."""
+_KEYS_OF_ONE_VERSION = {UNCHECKED.key, HiddenContent.COVERED_PICTURES.name, HiddenContent.COVERED_TEXT.name}
+"""The findings for which each version needs a yes. Any change may put something else under a cover."""
 
 
 def findings_of_version(
@@ -119,7 +121,7 @@ def agreed_keys(
         else:
             findings = findings_of_text(words_of_remark(body))
         keys.update(finding.key for finding in findings)
-    return keys - {UNCHECKED.key}
+    return keys - _KEYS_OF_ONE_VERSION
 
 
 def agreed_lines(db: sqlite3.Connection, files: BlockFiles, item: Cid | None) -> frozenset[GuessedLine]:
