@@ -51,6 +51,32 @@ async def test_notions_private_rows_and_their_titles_stay_private(anna, tmp_path
     assert (await imported(anna, notes))["imported"] == 0
 
 
+@pytest.mark.slow
+async def test_no_reader_gets_what_notion_may_have_computed_from_a_private_row(anna, tmp_path):
+    relation = f"Kim (Reviews%20{REVIEWS}/Kim%20{KIM}.md)"
+    view = f'<td class="cell-title"><a href="Tasks%20{TASKS}/Fire%20{FIRE}.md">Fire</a></td><td>77123</td>'
+    files = {
+        f"Reviews {REVIEWS}.csv": "Name,Pay\nKim,77123\n",
+        f"Reviews {REVIEWS}/Kim {KIM}.md": "# Kim\n\nPay: 77123\n\n#private\n",
+        f"Tasks {TASKS}.csv": f"Name,Staff,Cost,Tags\nFire,{relation},77123,lazy\nSweep,,450,\n",
+        f"Tasks {TASKS}/Fire {FIRE}.md": f"# Fire\n\nStaff: {relation}\nCost: 77123\nTags: lazy\n\nSoon.\n",
+        f"Tasks {TASKS}/Sweep {SWEEP}.md": "# Sweep\n\nCost: 450\n",
+        f"News {NEWS}.html": '<h1 class="page-title">News</h1><div class="page-body"><table>'
+        f"<tr><th>Name</th><th>Cost</th></tr><tr>{view}</tr></table></div>",
+    }
+    await imported(anna, write(tmp_path, {"notion.zip": zipped(files)}) / "notion.zip")
+    shared = {
+        item.title: await anna.daemon.items.service.show(item.id, fetch=False, timeout_s=0)
+        for namesakes in (await items(anna)).values()
+        for item in namesakes
+        if item.audience != "private"
+    }
+    words = " ".join(f"{item.text} {item.tags}" for item in shared.values())
+    assert "77123" not in words and "lazy" not in words and "Kim" not in words
+    assert "450" in shared["Tasks"].text and "Soon." in shared["Fire"].text and "Fire" in shared["News"].text
+    assert "77123" in str(shared["Fire"].properties)
+
+
 def test_a_table_in_notions_html_keeps_its_page_private(tmp_path):
     page = '<html><body><h1 class="page-title">{}</h1><div class="page-body">{}</div></body></html>'.format
     row = f'<td class="cell-title"><a href="Tasks/Fire%20Kim%20{FIRE}.html">Fire Kim</a></td>'

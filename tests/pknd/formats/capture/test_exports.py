@@ -16,6 +16,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.formats import detect_export_format
 from pknd.formats.capture.exports.notion_markup import convert_callouts
+from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, markdown_of_xhtml
 from tests.support import foreign_exports as made
@@ -303,7 +304,8 @@ def test_the_rows_of_a_private_database_stay_private_with_their_titles(tmp_path:
     assert set(out.private) == {"Diary/Debts.md", "Tasks.csv", *rows}
     assert "Idaqq" in (out.folder / "Diary/Debts.md").read_text()
     for name in ("Tasks.md", "Tasks/Call.md"):
-        assert "qq" not in (text := (out.folder / name).read_text()) and "| (private) |" in text
+        page = capture_file(out.folder / name)
+        assert "qq" not in f"{page.text} {page.tags}" and "(private)" in page.text
 
 
 def test_the_rows_in_a_private_html_page_of_notion_stay_private(tmp_path: Path) -> None:

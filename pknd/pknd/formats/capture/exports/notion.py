@@ -33,6 +33,7 @@ from pknd.formats.capture.exports.notion_markup import (
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.properties import seal_fields
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import escape_document_text
 
@@ -52,6 +53,13 @@ _PRIVATE_ROW_OMISSION = OmissionKind(
 _PRIVATE_ROW_LINK_OMISSION = OmissionKind(
     "link to a private row", "links to private rows", "shown without the row's title"
 )
+_COMPUTED_VALUES_OMISSION = OmissionKind(
+    "row related to a private page",
+    "rows related to private pages",
+    "shown without its values, which rollups or formulas may have taken from there",
+)
+_PROPERTY_TABLE = lazy_pattern(r"(?m)^\| Property \| Value \|\n\| --- \| --- \|\n((?:\| .*\n)++)")
+_PRIVATE_MARK = "(private)"
 _MARKDOWN_LINK = lazy_pattern(r"\[(?:\\.|[^\[\]\\\n]|\[[^\[\]\n]*\]){0,2000}" + _LINK_TARGET_PATTERN.pattern)
 _NOTION_ID_PATTERN = lazy_pattern("[0-9a-f]{32}")
 _TRUNCATED_TABLE_OMISSION = OmissionKind(
@@ -130,6 +138,8 @@ class _WorkspaceWriter:
         self._private_titles: dict[str, str] = {}
         """The titles of the private pages, and of others with a restricted audience, by output path."""
         self._linking_pages_by_target: dict[str, set[str]] = {}
+        self._relations: dict[str, set[str]] = {}
+        """The pages that the properties of each page link to, all by output path."""
         self._page_titles: dict[str, str] = {}
         """The titles of all pages, by path."""
         self._pages_showing_row: dict[str, set[str]] = {}
@@ -180,11 +190,14 @@ class _WorkspaceWriter:
                 )
             table = self._render_table(name, include_rows=page not in self._pages_with_rows)
             yield self._write_page(path, key, f"{text.rstrip()}\n\n{table}")
+        related_rows = {row for row in self._relations if self._has_private_relation(row)}
         linking_pages = {
-            page for path in self._private_titles for page in self._linking_pages_by_target.get(path, ())
+            page
+            for path in (*self._private_titles, *related_rows)
+            for page in self._linking_pages_by_target.get(path, ())
         }
         for path in sorted(linking_pages - self._private_titles.keys()):
-            self._hide_private_titles(path)
+            self._hide_private_words(path)
         pages = [name for name in self._entries if name.lower().endswith(_PAGE_SUFFIXES)]
         # Notion gives each page an id. Other texts are attached, unless the zip is mostly the user's notes.
         if 2 * len(names_without_id := [name for name in pages if not NOTION_ID.search(name)]) <= len(pages):
@@ -281,25 +294,40 @@ class _WorkspaceWriter:
                 self._private_titles[path] = self._page_titles.get(path, "")
                 self._out.private[path] = "only private pages show it or its database"
 
-    def _hide_private_titles(self, path: str) -> None:
-        """Remove the titles of private pages from the output file `path`, which is not private.
+    def _has_private_relation(self, row: str) -> bool:
+        return not self._private_titles.keys().isdisjoint(self._relations.get(row, ()))
 
-        Notion writes such titles into relations (properties that link to other pages), and into links to
-        database rows.
+    def _hide_private_words(self, path: str) -> None:
+        """Remove what Notion has taken from private pages from the output file `path`, which is not private.
+
+        Their titles are in relations (properties that link to other pages), and in links to database rows.
+        Their values are in rollups and formulas. An export does not say which properties those are, so a row
+        with such a relation shows none.
         """
         file = self._out.folder / path
+        text = file.read_bytes().decode()
+        is_database = path in self._database_pages.values()
 
-        def hide(link: re.Match[str]) -> str:
+        def hide_title(link: re.Match[str]) -> str:
             if not self._shows_private_title(link, path):
                 return link[0]
             self._out.omissions.add(_PRIVATE_ROW_LINK_OMISSION, PurePosixPath(path).stem)
-            return "(private)"
+            return _PRIVATE_MARK
 
-        lines = [_MARKDOWN_LINK.sub(hide, line) for line in file.read_bytes().decode().split("\n")]
-        # The front matter repeats the relations.
-        end = lines.index("---", 1) if lines[0] == "---" and "---" in lines[1:] else 0
-        lines[:end] = [line for line in lines[:end] if not _NOTION_ID_PATTERN.search(line)]
-        file.write_bytes("\n".join(lines[2:] if lines[:2] == ["---", "---"] else lines).encode())
+        def hide(line: str) -> str:
+            title, *values = _split_row(line)
+            is_related = any(map(self._has_private_relation, _link_targets_in(title, path)))
+            # A row of a CSV file may have no page.
+            if is_database and not self._private_titles.keys().isdisjoint(_link_targets_in(line, path)):
+                is_related = True
+            if is_related and line.startswith("| "):
+                line = table_row([title, *(value and _PRIVATE_MARK for value in values)]).rstrip()
+            return _MARKDOWN_LINK.sub(hide_title, line)
+
+        if self._has_private_relation(path):
+            self._out.omissions.add(_COMPUTED_VALUES_OMISSION, PurePosixPath(path).stem)
+            text = _seal_properties(text)
+        file.write_bytes("\n".join(map(hide, text.split("\n"))).encode())
 
     def _mentions_private_page(self, text: str) -> bool:
         # An id follows an encoded space.
@@ -394,7 +422,10 @@ class _WorkspaceWriter:
             self._row_values[path] = set(_PROPERTY_VALUE_PATTERN.findall(text)[: len(columns) + 2])
         if capture_markdown(text, fallback_title=title, is_typed=False).audience not in (None, "public"):
             self._private_titles[path] = title
-        return self._rewrite_links(text, name)
+        text = self._rewrite_links(text, name)
+        if properties := _PROPERTY_TABLE.search(text):
+            self._relations[path] = _link_targets_in(properties[1], path)
+        return text
 
     def _is_row_hidden(self, row: str, table: str) -> bool:
         """Tell whether a table must leave out a row, because the row's page is private.
@@ -426,9 +457,9 @@ class _WorkspaceWriter:
                 continue
             title_cell = escape_document_text(title).strip() or "Untitled"
             if candidates:
-                title_cell = (
-                    f"[{title_cell}]({relative_href(self._choose_row_page(candidates, values), path)})"
-                )
+                row_page = self._choose_row_page(candidates, values)
+                title_cell = f"[{title_cell}]({relative_href(row_page, path)})"
+                self._linking_pages_by_target.setdefault(row_page, set()).add(path)
             cells = (
                 render_property_value(value, partial(self._is_internal_link, name), escape_document_text)
                 for value in values
@@ -445,6 +476,11 @@ class _WorkspaceWriter:
                 bool(private)
                 and path not in self._private_titles
                 and any(map(self._mentions_private_page, file))
+            )
+        # A view may show a rollup without its relation.
+        if path not in self._private_titles and not has_relation:
+            has_relation = any(
+                self._has_private_relation(row) for title in titles for row in pages.get(title, ())
             )
         if not (has_private or private_elsewhere or has_relation):
             return f"{text}\n[All rows as CSV]({relative_href(self._output_paths[name], path)})\n"
@@ -510,6 +546,24 @@ class _WorkspaceWriter:
             return f"]({relative_href(target, self._output_paths[name])})"
 
         return _LINK_TARGET_PATTERN.sub(rewrite, text)
+
+
+def _link_targets_in(text: str, path: str) -> set[str]:
+    """Return the output paths that a part of the output file `path` links to."""
+    return {normpath(join(dirname(path), unquote(href))) for href in _LINK_TARGET_PATTERN.findall(text)}
+
+
+def _split_row(line: str) -> list[str]:
+    return line.removeprefix("| ").removesuffix(" |").split(" | ")
+
+
+def _seal_properties(text: str) -> str:
+    """Turn a page's table of properties into fields that only the user sees."""
+    before, rows, after = _PROPERTY_TABLE.split(text, maxsplit=1)
+    values = {name: " ".join(value) for name, *value in map(_split_row, rows.rstrip().split("\n"))}
+    # The front matter repeats them, and would share some as tags.
+    title = before.partition("\n---\n")[2] if before.startswith("---\n") else before
+    return f"---\n{seal_fields(values)}\n---\n{title}{after.lstrip('\n')}"
 
 
 def _parent_page(path: str) -> str:
