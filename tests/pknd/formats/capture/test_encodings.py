@@ -215,7 +215,7 @@ def test_a_page_is_read_as_it_says(tmp_path: Path) -> None:
     path.write_bytes(source.encode("cp1251"))
     captured = capture_file(path)
     assert captured.title == "Огород"
-    assert captured.data == source.encode()
+    assert captured.data == source.replace("windows-1251", "utf-8").encode()
     assert captured.warnings
 
 
@@ -233,3 +233,17 @@ def test_bytes_stay_bytes(data: bytes, tmp_path: Path) -> None:
     path.write_bytes(data)
     captured = capture_file(path)
     assert (captured.kind, captured.text, captured.data, captured.warnings) == (Kind.FILE, None, data, ())
+
+
+@pytest.mark.parametrize(
+    ("name", "head", "encoding"),
+    [
+        ("a.html", "<!doctype html><meta charset={}>", "windows-1251"),
+        ("a.html", '<html><META http-equiv="Content-Type" content="text/html; charset={}">', "koi8-r"),
+        ("a.xml", "<?xml version='1.0' encoding='{}'?>", "utf-16"),
+    ],
+)
+def test_a_converted_file_declares_utf8(tmp_path: Path, name: str, head: str, encoding: str) -> None:
+    body = f"<p>{RUSSIAN} charset=koi8-r</p>"
+    (tmp_path / name).write_bytes((head.format(encoding) + body).encode(encoding))
+    assert capture_file(tmp_path / name).data == (head.format("utf-8") + body).encode()

@@ -69,6 +69,9 @@ _FRONT_MATTER_PROBE_BYTES = 8 * 1024
 _MAX_DOCUMENT_BYTES = 64 * 1024 * 1024
 # pkn reads no words of these, although their media types are those of pictures.
 _UNREAD_PICTURE_TYPES = ("image/vnd.djvu", "image/vnd.adobe.photoshop", "image/x-xcf")
+_CHARSET_DECLARATION = lazy_pattern(
+    r"""(?i)(<(?:\?xml\s[^<>]{0,200}?encoding|meta\s[^<>]{0,200}?charset)\s*+=\s*+["']?)[\w.:-]++"""
+)
 _NOT_SEARCHED_WARNING = "not UTF-8, so its words are not searched; save it as UTF-8"
 
 
@@ -408,7 +411,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
     if (encoding := _encoding_of(data)) is not None:
         # Programs that crashed, and some exports, leave zeros in a text.
         text = data.decode(encoding, "replace").replace("\0", "")
-        parsed = _keep_protections(_parse_text(path, text), path, data)
+        parsed = _keep_protections(_parse_text(path, _declare_utf8(text)), path, data)
         return replace(parsed, is_converted=True, warnings=(*parsed.warnings, guess_notice(encoding)))
     name = utf8_file_name(path)
     parsed = ParsedContent(
@@ -423,6 +426,14 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
     if may_be_text(data[:HEAD_BYTES]):
         parsed = replace(parsed, warnings=(_NOT_SEARCHED_WARNING,))
     return _keep_protections(parsed, path, data)
+
+
+def _declare_utf8(text: str) -> str:
+    """Correct the charset that a converted HTML or XML file declares, which other programs would believe."""
+    if not text.lstrip().startswith("<"):
+        return text
+    head = _CHARSET_DECLARATION.sub(r"\1utf-8", text[:HEAD_BYTES])
+    return head + text[HEAD_BYTES:]
 
 
 def _encoding_of(data: bytes) -> str | None:
