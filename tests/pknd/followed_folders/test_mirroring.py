@@ -259,3 +259,31 @@ async def test_the_items_of_a_newer_upload_follow_their_files(
     move = MoveRequest(ash.folder, ash.item)
     _ = [step async for step in anna.daemon.items.collections.move(move)]
     assert await upload_into("park") == ash.folder
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("renamed", "is_asked"),
+    [
+        ({"trees/": "wood/"}, False),
+        ({"trees/": "wood/", "beds/": "plots/"}, True),
+        ({".md": " 2027.md"}, True),
+    ],
+)
+async def test_renamings_in_an_upload_at_the_top_double_nothing(
+    anna: Inside, browser: Browser, renamed: dict[str, str], is_asked: bool
+) -> None:
+    await anna.daemon.social.circles.create("aero", CircleRequest(()))
+    files = {f"beds/{name}.md": note(name) for name in "ABCD"}
+    files |= {f"trees/{name}.md": note(name) for name in ("Oak", "Elm")}
+    await confirm(browser, (await drop(browser, "circle=aero", files))[0])
+    uploaded = {title: [item.item] for title, [item] in (await items(anna)).items()}
+    for old, new in renamed.items():
+        files = {name.replace(old, new): text for name, text in files.items()}
+    address, plan = await drop(browser, "circle=aero", files)
+    assert ("newer versions of these" in plan) == is_asked
+    await confirm(browser, address, **{"continue": "yes"} if is_asked else {})
+    found = await items(anna)
+    assert {title: [item.item for item in copies] for title, copies in found.items()} == uploaded
+    oak = await anna.daemon.items.service.show(uploaded["Oak"][0], fetch=False, timeout_s=0)
+    assert f"{oak.folder}/{oak.name}"[1:] in files

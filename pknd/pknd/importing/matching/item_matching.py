@@ -5,7 +5,7 @@ For example, a colleague who has since left may have imported the same files.
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import field, replace
 
@@ -107,10 +107,13 @@ def match_existing_items(
     is_upload = scan.is_upload
     if is_upload:
         is_copy = _is_newer_upload(scan, plans, sources)
-    for audience, files in unknown_files.items() if is_upload and is_copy else ():
+    for audience, files in unknown_files.items() if is_upload else ():
         folders = {number: folder for number, (folder, _) in files.items() if number not in result.blocked}
         items = UploadMatcher(db, blocks, people, scan, audience, folders).match(sources)
-        result.moved |= _reassign_sources(db, scan, sources, folders, items)
+        # If most files have new paths, they may be meant as copies. The user is asked below.
+        texts = _select_texts(scan, folders)
+        if is_copy or 2 * len(texts.intersection(items)) > max(2, len(texts)):
+            result.moved |= _reassign_sources(db, scan, sources, folders, items)
     for number, source in sources.items():
         scanned = scan.files[number]
         item = source.item
@@ -233,13 +236,17 @@ def _is_newer_copy_of_wiki(
 
 def _is_newer_upload(scan: ImportScan, plans: Mapping[int, FilePlan], sources: Mapping[int, Source]) -> bool:
     """Tell whether an upload is a newer copy of an imported wiki, judging by the versions' contents."""
-    texts = {number for number in plans if not scan.files[number].is_attachment} or set(plans)
+    texts = _select_texts(scan, plans)
     unchanged_flags = [
         source.digest == scan.files[number].file.digest
         for number, source in sources.items()
         if number in texts
     ]
     return len(unchanged_flags) > max(1, len(texts) / 2) and 2 * sum(unchanged_flags) >= len(unchanged_flags)
+
+
+def _select_texts(scan: ImportScan, numbers: Collection[int]) -> set[int]:
+    return {number for number in numbers if not scan.files[number].is_attachment} or set(numbers)
 
 
 def _title_of(db: sqlite3.Connection, item: Cid) -> str | None:

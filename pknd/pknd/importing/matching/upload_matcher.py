@@ -12,7 +12,7 @@ from pathlib import Path
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.paths import trail
 from pknd.base.errors import DomainError
 from pknd.importing.scan import ImportScan
 from pknd.items.contents.payloads import possible_sizes
@@ -25,7 +25,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import Source, SourceFile
-from pknd.storage.store.sources.uploads import items_without_file_below
+from pknd.storage.store.sources.uploads import items_without_file
 
 
 class UploadMatcher(FileMatcher):
@@ -66,16 +66,23 @@ class UploadMatcher(FileMatcher):
 
     def _list_items(self) -> Iterator[Source]:
         """Yield the items that earlier uploads may have brought to this place."""
-        folders = set(self._folders.values())
-        common_folder = posixpath.commonpath(folders)
+        common_folder = posixpath.commonpath(self._folders.values())
+        own_tops = set(map(_top_folder, self._folders.values()))
+        open_names = {path.name for path in self._open_files}
+        rows_by_top = defaultdict[str, list[tuple[Cid, str, str]]](list)
+        for row in items_without_file(self._db, self._upload_audience):
+            rows_by_top[_top_folder(row[1])].append(row)
         # No file lies below a file, so these count as missing.
         nowhere = next(iter(self._numbers))
-        for item, folder, name in items_without_file_below(self._db, self._upload_audience, common_folder):
-            # The other folders at the top of the tree come from elsewhere.
-            if (common_folder != TOP or folder in folders) and (current := current_version(self._db, item)):
-                version = last_imported_version(self._db, item) or current.record
-                file = SourceFile(Path(f"{nowhere}{folder}/{name}"), b"", b"")
-                yield Source(file, item, version.id)
+        for top, rows in rows_by_top.items():
+            # Another folder at the top of the tree comes from elsewhere, unless most of its files are here.
+            is_renamed = top not in own_tops and 2 * sum(name in open_names for *_, name in rows) > len(rows)
+            for item, folder, name in rows:
+                is_own = top in own_tops and common_folder in trail(folder)
+                if (is_own or is_renamed) and (current := current_version(self._db, item)):
+                    version = last_imported_version(self._db, item) or current.record
+                    file = SourceFile(Path(f"{nowhere}{folder}/{name}"), b"", b"")
+                    yield Source(file, item, version.id)
 
     def _read_text(self, path: Path) -> str:
         with suppress(DomainError, OSError):  # Writing the file reports it.
@@ -98,3 +105,7 @@ class UploadMatcher(FileMatcher):
     def _common_lines(self) -> set[str]:
         samples = islice(self.matches.values(), MAX_FORM_SAMPLES)
         return {line for source in samples for line in self._old_text(source).lines}
+
+
+def _top_folder(folder: str) -> str:
+    return trail(folder)[:2][-1]

@@ -7,7 +7,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.targets import name_key
 from pknd.storage.store.records.items.audience_changes import redirect_notice_of
 from pknd.storage.store.records.items.item_names import NAMED_RECORDS
-from pknd.storage.store.records.items.places import folder_key, path_of_folder_key
+from pknd.storage.store.records.items.places import path_of_folder_key
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.former_items import is_former_item
 from pknd.storage.store.sources.source_files import path_range_below
@@ -54,17 +54,15 @@ def namesakes_without_file(db: sqlite3.Connection, name: str) -> list[Cid]:
     return [Cid(item) for (item,) in rows.fetchall() if not is_former_item(db, item)]
 
 
-def items_without_file_below(
-    db: sqlite3.Connection, audience: str, folder: str
-) -> list[tuple[Cid, str, str]]:
-    """List the id, folder and file name of the items in a folder of a tree that no file here is known for."""
+def items_without_file(db: sqlite3.Connection, audience: str) -> list[tuple[Cid, str, str]]:
+    """List the id, folder and file name of the items of an audience that no file here is known for."""
     rows = db.execute(
         "SELECT item_state.item, item_state.folder, item_state.name FROM item_state"  # noqa: S608
         " CROSS JOIN record ON record.rowid = item_state.record"
         " WHERE coalesce(audience, 'public') = ?1 AND live AND ended IS NULL AND item_state.name NOT NULL"
-        f" AND (circle NOT NULL OR owner = {OWNER_SQL}) AND substr(item_state.folder, 1, length(?2)) = ?2"
+        f" AND (circle NOT NULL OR owner = {OWNER_SQL}) AND item_state.folder NOT NULL"
         " AND NOT EXISTS (SELECT 1 FROM source WHERE source.item = item_state.item)",
-        (audience, folder_key(folder)),
+        (audience,),
     )
     return [(Cid(item), path_of_folder_key(key), name) for item, key, name in rows]
 
