@@ -6,15 +6,17 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import TreeRequest
+from tests.support.folders import write
 from tests.support.harness import running
 from tests.support.inside_node import Background, InsideNode
 
 
 @pytest.mark.slow
-def test_neither_a_slug_nor_a_carried_title_looks_like_a_section(tmp_path: Path) -> None:
+def test_no_name_or_title_of_a_folder_looks_like_a_section(tmp_path: Path) -> None:
     ann = InsideNode("Ann", tmp_path)
     note = tmp_path / "pay.md"
     note.write_text("# Pay\n")
+    wiki = write(tmp_path / "wiki", {"README.md": "# Board minutes\n", "may.md": "# May\n"})
     with running(ann):
         daemon = ann.inside.daemon
         ann.pkn("team", "new", "aero")
@@ -22,15 +24,16 @@ def test_neither_a_slug_nor_a_carried_title_looks_like_a_section(tmp_path: Path)
         ann.publish("# Leave\n", "--to", "aero", "--folder", "hr/old")
         ann.pkn("move", "hr/old/", "--title", "Board minutes", "--team", "aero")
         commands = [
-            ("move", "hr/old/", "old/", "--team", "aero"),
-            ("move", "hr/old/", "old/"),
-            ("move", "hr/", "/", "--team", "aero"),
+            ("import", str(wiki), "--to", "aero", "--folder", "board-minutes", "--dry-run"),
             ("move", "hr/", "board_minutes/", "--team", "aero"),
             ("publish", str(note), "--to", "aero", "--folder", "board-minutes"),
         ]
         for command in commands:
-            assert '"Board minutes" is a restricted section' in ann.run(*command).stderr, command
+            done = ann.run(*command)
+            assert '"Board minutes" is a restricted section' in done.stdout + done.stderr, command
 
-        ann.pkn("move", "hr/old/", "old/", "--title", "Archive", "--team", "aero")
+        ann.pkn("move", "hr/old/", "old/", "--team", "aero")
+        ann.pkn("import", str(wiki), "--to", "aero", "--folder", "wiki", "--yes")
         tree = Background.current().run(daemon.items.collections.tree(TreeRequest("aero")))
-        assert [(folder.path, folder.title) for folder in tree.folders] == [("/old", "Archive")]
+        titles = {folder.path: folder.title for folder in tree.folders}
+        assert titles == dict.fromkeys(("/old", "/wiki"), "Board minutes (not restricted)")

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from functools import cache
 from pathlib import Path
 
 from pkn_protocol.amounts import summarise_names
@@ -12,6 +13,8 @@ from pkn_protocol.control.work import (
     ImportSummary,
     PlannedFile,
 )
+from pkn_protocol.records.paths import TOP
+from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import LARGE_FILE_BYTES
@@ -51,13 +54,25 @@ _MAX_NAMED_UNSHOWN = 20
 
 def preview(job: ImportJob, read: ReadFiles, plan: ImportPlan) -> AppliedImport:
     """Return the result that applying a plan would have. Blocking."""
+
+    @cache
+    def refusal_of(audience: str, folder: str) -> DomainError | None:
+        try:
+            job.env.store.read_blocking(lambda db: job.publisher.check_folder(db, audience, folder))
+        except DomainError as error:
+            return error
+        return None
+
     scan = read.scan
     planned = plan.select_plans(Action.PUBLISH)
     unfit = {}
     room = room_for_copies(job.env.store.files)
     for number in signing_order({number: scan.files[number].links for number in planned}):
         size = _needed_bytes(scan, number, planned[number])
-        if size > max(room, LARGE_FILE_BYTES):
+        folder = plan.folder_plan.paths.get(number, TOP)
+        if error := refusal_of(planned[number].audience, folder):
+            unfit[number] = describe_failure(planned[number].file.path, error)
+        elif size > max(room, LARGE_FILE_BYTES):
             unfit[number] = describe_failure(planned[number].file.path, no_room_error(size, max(room, 0)))
         else:
             room -= size

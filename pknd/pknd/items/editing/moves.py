@@ -19,7 +19,7 @@ from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.items.editing.filing import FolderChanges, reason_not_movable
 from pknd.items.editing.ranks import EntryKey, compute_ranks
-from pknd.items.publishing.section_names import check_folder_label, check_new_folder
+from pknd.items.publishing.section_names import check_new_folder
 from pknd.items.publishing.typed_folders import checked_folder, checked_optional_folder
 from pknd.items.references import find_item
 from pknd.social.trust.audiences import audience_label, find_audience
@@ -154,11 +154,7 @@ class _MovePlanner:
             self._plan_position(tree_reader, split_path(new)[0], new, old)
         if self._request.title is not None and new != TOP:
             tree = tree_reader.tree or OWN_TREE
-            title = _checked_title(self._request.title)
-            is_new_title = title != folder_setting_of(self._db, tree, old).title
-            if is_new_title and split_path(new)[0] == TOP:
-                check_folder_label(self._view, tree, title or split_path(new)[1])
-            move.set_folder(tree, new, title=title)
+            move.set_folder(tree, new, title=_checked_title(self._request.title))
         if new == old and tree_reader.tree == OWN_TREE and not self._request.mine:
             self._warn_of_team_folders(old)
 
@@ -198,9 +194,6 @@ class _MovePlanner:
             moved_folders.update((tree, folder) for tree in trees if tree is not None for folder in folders)
         for tree, path in moved_folders:
             check_new_folder(self._db, self._view, tree, renamed(path), self._now)
-            is_retitled = path == old and bool(self._request.title) and tree == reader.tree
-            if not is_retitled:
-                self._check_carried_title(tree, path, renamed(path))
         emptied_folders = {
             (tree, path)
             for tree, path in moved_folders
@@ -229,16 +222,6 @@ class _MovePlanner:
                 )
             else:
                 move.set_folder(tree, target, title=setting.title, rank=setting.rank)
-
-    def _check_carried_title(self, tree: str, path: str, target: str) -> None:
-        """Raise DomainError if a nested folder would bring a section's name to the top as its title."""
-        reaches_top = target != TOP and split_path(target)[0] == TOP != split_path(path)[0]
-        if not reaches_top:
-            return
-        reader = self._make_whole_tree_reader(tree)
-        keeps_own_title = reader.has_items_in(target) and folder_setting_of(self._db, tree, target).title
-        if not keeps_own_title and (title := reader.folder(path).title):
-            check_folder_label(self._view, tree, title)
 
     def _leaves_tree(self, tree: str, folder: str) -> bool:
         """Tell whether all items of a folder move. In the user's own tree, those of teams do not count."""

@@ -7,7 +7,7 @@ from pkn_protocol.records.paths import TOP, names_in
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folders.folder_names import readable_name
+from pknd.storage.store.records.folders.folder_names import comparable_name
 from pknd.storage.store.records.folders.trees import whole_tree_reader
 
 
@@ -23,20 +23,15 @@ def check_new_folder(
 
 
 def check_folder_label(view: PeopleView, team: str, label: str) -> None:
-    """Raise DomainError if a top-level folder with this name or title would look like a section.
+    """Raise DomainError if a top-level folder with this name would look like a section.
 
     A tree shows sections like folders, but the whole team can read a folder.
     """
-    sections = {_shown_form(section.name): section.name for section in view.sections_of(team)}
-    if name := sections.get(_shown_form(label)):
+    sections = {comparable_name(section.name): section.name for section in view.sections_of(team)}
+    if name := sections.get(comparable_name(label)):
         raise DomainError(
             ErrorCode.CONFLICT,
             f'"{name}" is a restricted section, but everyone in {audience_label(view, team)} could read '
             "a folder of that name",
             "choose the section itself as the readers, or give the folder another name",
         )
-
-
-def _shown_form(name: str) -> str:
-    """Reduce a name for comparison, since a tree shows "board-minutes" as "Board minutes"."""
-    return readable_name(name.casefold()).casefold()

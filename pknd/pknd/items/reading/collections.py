@@ -427,6 +427,7 @@ class Collections:
             owner,
             excluded_circles,
             questions_apart=questions_apart,
+            sections=[section.name for section in view.sections_of(audience)] if audience else (),
         )
 
 

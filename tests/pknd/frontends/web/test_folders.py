@@ -357,7 +357,6 @@ def test_no_entrance_makes_a_folder_that_looks_like_a_section(tmp_path: Path) ->
             ("move", page, "Board"),
             ("move", "hr/", "board/", "--team", "aero"),
             ("move", "hr/", "board/"),
-            ("move", "hr/", "--title", "Board", "--team", "aero"),
         ]:
             assert "is a restricted section" in ann.run(*command).stderr, command
         own = ann.publish("# Bonus\n", "--to", "private")

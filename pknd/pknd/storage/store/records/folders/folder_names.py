@@ -23,6 +23,11 @@ def readable_name(name: str) -> str:
     )
 
 
+def comparable_name(name: str) -> str:
+    """Reduce a name for comparison, since a tree shows "board-minutes" as "Board minutes"."""
+    return readable_name(name.casefold()).casefold()
+
+
 def _capitalise_abbreviation(word: str) -> str:
     match = _ABBREVIATIONS.fullmatch(word)
     capitals = len(match[1] or word) if match else 0

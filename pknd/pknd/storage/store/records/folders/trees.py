@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.facts import PUBLIC_SCOPE
-from pknd.storage.store.records.folders.folder_names import readable_name
+from pknd.storage.store.records.folders.folder_names import comparable_name, readable_name
 from pknd.storage.store.records.folders.folder_settings import (
     OWN_TREE,
     folder_setting_of,
@@ -111,6 +111,7 @@ class TreeReader:
 
     If `owner` is given, only the items that this person began are read. The items of `excluded_circles` are
     left out. With `questions_apart`, the top folder lacks the items that `unfiled_questions` lists.
+    A top-level folder that would look like one of the team's restricted `sections` says that it is none.
     """
 
     def __init__(
@@ -121,8 +122,10 @@ class TreeReader:
         excluded_circles: Collection[str] = (),
         *,
         questions_apart: bool = False,
+        sections: Iterable[str] = (),
     ) -> None:
         self._db = db
+        self._sections = set(map(comparable_name, sections))
         self._questions_apart = questions_apart
         circle = item_filter.audience if name_in(item_filter.audience or "") is not None else None
         is_own = (
@@ -171,7 +174,7 @@ class TreeReader:
             [*self._read_folders(folder), *self.entries(folder, limit=-1 if end is None else end)]
         )
         return [
-            self._with_front_page_title(child) if isinstance(child, Folder) else child
+            self._with_shown_title(child) if isinstance(child, Folder) else child
             for child in children[skip:end]
         ]
 
@@ -204,14 +207,12 @@ class TreeReader:
 
     def folders(self, folder: str) -> list[Folder]:
         """List a folder's own subfolders in their order."""
-        return sorted(map(self._with_front_page_title, self._read_folders(folder)), key=_sort_key)
+        return sorted(map(self._with_shown_title, self._read_folders(folder)), key=_sort_key)
 
     def folder(self, path: str) -> Folder:
         setting = folder_setting_of(self._db, self.tree, path)
         return (
-            Folder(TOP)
-            if path == TOP
-            else self._with_front_page_title(Folder(path, setting.title, setting.rank))
+            Folder(TOP) if path == TOP else self._with_shown_title(Folder(path, setting.title, setting.rank))
         )
 
     def has_items_in(self, folder: str) -> bool:
@@ -307,8 +308,8 @@ class TreeReader:
             setting = settings.get(name)
             yield Folder(path) if setting is None else Folder(path, setting.title, setting.rank)
 
-    def _with_front_page_title(self, folder: Folder) -> Folder:
-        """Give an untitled folder the title of its front page.
+    def _with_shown_title(self, folder: Folder) -> Folder:
+        """Give an untitled folder the title of its front page, and mark one that looks like a section.
 
         A generic title such as "Home" or "README" is not used.
         """
@@ -317,7 +318,10 @@ class TreeReader:
             *FRONT_PAGE_NAMES,
             (front_page.name or "").casefold(),
         ):
-            return folder._replace(title=front_page.title)
+            folder = folder._replace(title=front_page.title)
+        is_like_section = self._sections and comparable_name(folder.label) in self._sections
+        if is_like_section and split_path(folder.path)[0] == TOP:
+            return folder._replace(title=f"{folder.label} (not restricted)")
         return folder
 
 
