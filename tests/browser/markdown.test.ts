@@ -53,6 +53,13 @@ const EXAMPLES: [name: string, before: string, words: string, steps: Step[], exp
   ["a join keeps wraps", "a\nb\n\nc\n_d_\n", "^c", [joinBackward, " "], "a\nb c\n_d_\n"],
   ["a link by name stays", "[a][r] b\n\n[r]: /x\n", "b", ["c"], "[a][r] c\n\n[r]: /x\n"],
   ["a link outlives its name", "[ab]\n\n[ab]: /x\n", "a^b", ["c"], "[acb](/x)\n\n[ab]: /x\n"],
+  [
+    "a link follows its definition",
+    "[a][r] [r] [b](/x)\n\n[r]: /x\n",
+    "/x",
+    ["/y"],
+    "[a][r] [r] [b](/x)\n\n[r]: /y\n",
+  ],
   ["a link outlives its definition", "[a][r]\n\n[r]: /x\n", "[r]: /x", [""], "[a](/x)\n"],
   ["an entry is like its neighbour", "*   a\n\t* b\n", "b^", [newEntry, "c"], "*   a\n\t* b\n\t* c\n"],
   ["numbers count on", "9. a\n10. b\n", "a^", [newEntry, "c"], "9. a\n10. c\n11. b\n"],

@@ -74,6 +74,8 @@ export class Source {
     const areNew = definitions !== definitionsIn(this.doc);
     if (this.writing?.definitions !== definitions) {
       const { references } = areNew ? read(definitions) : this.reading;
+      // Links hold the address that was opened. They keep their name, and so follow its new definition.
+      for (const name in references) references[name] = this.reading.references[name] ?? references[name];
       this.writing = { definitions, masks, references, closed, spelled: new WeakMap() };
     }
     const writer = new Writer(this.pairing, this.writing, areNew, afresh);
@@ -84,10 +86,9 @@ export class Source {
   save(doc: Node): { text: string; difference: Difference | null } {
     const attempt = (afresh: Set<Node>) => {
       const text = this.write(doc, afresh);
-      return {
-        text,
-        difference: text === this.text && doc.eq(this.doc) ? null : differenceOf(doc, parse(text)),
-      };
+      if (text === this.text && doc.eq(this.doc)) return { text, difference: null };
+      const { root } = read(text, { references: this.writing?.references });
+      return { text, difference: differenceOf(doc, root.node) };
     };
     const afresh = new Set<Node>();
     const first = attempt(afresh);
