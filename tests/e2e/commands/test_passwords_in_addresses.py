@@ -5,7 +5,7 @@ import pytest
 from pkn_protocol.control.feeds import AddFeedRequest, EntryFilter
 from pkn_protocol.control.items import PublishRequest
 from pknd.base.errors import DomainError
-from pknd.formats.http_client.urls import hide_password
+from pknd.formats.http_client.urls import hide_password, without_credentials
 from tests.support.feed_texts import entry, rss
 from tests.support.harness import running
 from tests.support.inside import Inside
@@ -18,10 +18,10 @@ from tests.support.site import serving, told
     ("address", "shown"),
     [
         ("https://ada:p@ss/word@example.org/a", "https://ada:***@example.org/a"),
-        ("https://ada:pw@social.example/@bob.rss", "https://ada:***@social.example/@bob.rss"),
-        ("https://ada:p/w@example.org?to=bob@example.net", "https://ada:***@example.org?to=bob@example.net"),
-        ("https://ada:pw@[::1]:80/@bob", "https://ada:***@[::1]:80/@bob"),
-        ("https://ada:pw@intranet/@bob", "https://ada:***@intranet/@bob"),
+        ("https://ada:p@ss.x/word@example.org/a", "https://ada:***@example.org/a"),
+        ("https://ada:p@ss.x/@example.org", "https://ada:***@example.org"),
+        ("https://ada:p@ss.x?a=b@example.org", "https://ada:***@example.org"),
+        ("s3+https://ada:p/w@[::1]:80/bob", "s3+https://ada:***@[::1]:80/bob"),
         ("ada:word@example.org", "ada:***@example.org"),
         ("https://example.org:8443/@ada.rss", None),
         ("https://[::1]/a:b@c", None),
@@ -30,6 +30,11 @@ from tests.support.site import serving, told
 )
 def test_only_the_password_is_hidden(address, shown):
     assert hide_password(address) == (shown or address)
+
+
+def test_a_form_comes_back_without_a_login_but_with_a_folder():
+    assert without_credentials("s3+https://ada:1/p@ss.x/word@example.org/a") == "s3+https://example.org/a"
+    assert without_credentials(r"G:\ada@example.org\Team") == r"G:\ada@example.org\Team"
 
 
 @pytest.mark.slow
@@ -64,7 +69,8 @@ async def test_no_reply_has_the_password_of_a_feed(tmp_path):
         site.answers["/"] = told(rss(entry(1, '<a href="/more">More</a>')))
         site.answers["/none"] = told(b"<p>No feed.</p>", kind="text/html")
         address = site.url("/").replace("://", "://ann:hunter2@")
-        for wrong in (f"{address}none", f"{address}missing", address.replace("http", "ftp")):
+        mistyped = f"{address}hunter2@127.0.0.1/"
+        for wrong in (f"{address}none", f"{address}missing", address.replace("http", "ftp"), mistyped):
             with pytest.raises(DomainError) as refusal:
                 await feeds.add(AddFeedRequest(wrong))
             assert "hunter2" not in refusal.value.line()

@@ -14,12 +14,8 @@ from pknd.formats.http_client.failures import FetchError
 
 _LONE_PERCENT = re.compile(r"%(?![0-9A-Fa-f]{2})")
 HIDDEN_PASSWORD = ":***@"  # noqa: S105
-_LOGIN = re.compile(r"^(\s*\w+://|)([^:]*):(?!//).*@", re.DOTALL)
-"""Pattern for a user and password, which may have an unescaped `@` or `/`."""
-_LOGIN_BEFORE_PATH = re.compile(
-    r"^(\s*\w+://|)([^:]*):(?!//).*?@(?=(?:[\w-]+[.:][\w.:-]+|\[[^@/]*)[/?#]|[\w-]+/@)", re.DOTALL
-)
-"""Like `_LOGIN`, but it ends at the first `@` before an evident host, since a path may have another."""
+_LOGIN = re.compile(r"^(\s*[\w+]+://|)([^:]*):(?!//).*@", re.DOTALL)
+"""Pattern for a user and password. It ends at the last `@`, since a password may have an `@` and a `/`."""
 _HOST_AND_PATH = re.compile(r"\s*(\w+://)?(\[[^@/]*\]|[^:@/]*)(:\d+)?/(?!/)")
 
 
@@ -30,8 +26,12 @@ def hide_password(address: str, *, may_have_path: bool = True) -> str:
     """
     if may_have_path and _HOST_AND_PATH.match(address):
         return address
-    login = _LOGIN_BEFORE_PATH if may_have_path and _LOGIN_BEFORE_PATH.match(address) else _LOGIN
-    return login.sub(rf"\1\2{HIDDEN_PASSWORD}", address)
+    return _LOGIN.sub(rf"\1\2{HIDDEN_PASSWORD}", address)
+
+
+def without_credentials(address: str) -> str:
+    """Take the user name and password out of an address, even a mistyped one. A folder's path stays."""
+    return _LOGIN.sub(r"\1", address) if "://" in address else address
 
 
 def hidden_password_error(shown: str) -> DomainError:

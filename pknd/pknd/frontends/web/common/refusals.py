@@ -12,6 +12,7 @@ from multidict import MultiMapping
 from pkn_protocol.control.errors import ErrorBody, ErrorCode
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.formats.http_client.urls import without_credentials
 
 if TYPE_CHECKING:
     from lxml.html import HtmlElement
@@ -34,7 +35,6 @@ _FIELD_BY_CODE: Mapping[str, str] = {
 """The field that an error is about, or the checkbox that overrules it."""
 _UNWRITABLE_PATTERN = re.compile(r"[\x00-\x08\x0b-\x1f\ufffe\uffff]")
 """Characters that lxml refuses, and the CR of a browser's line ends."""
-_URL_CREDENTIALS_PATTERN = re.compile(r"://[^/]*:.*@")
 _MIN_QUOTED_CHARS = 4
 """A shorter value stands in a message by chance, unless it has quotation marks."""
 
@@ -91,11 +91,6 @@ def show_refusal(
     for box in alert.iterancestors("details", "dialog"):
         box.set("open", "")
     return str(html.tostring(document, encoding="unicode", doctype="<!doctype html>"))
-
-
-def without_credentials(address: str) -> str:
-    """Take the user name and password out of an address, even a mistyped one."""
-    return _URL_CREDENTIALS_PATTERN.sub("://", address)
 
 
 def _controls(form: HtmlElement) -> Iterator[HtmlElement]:

@@ -13,7 +13,7 @@ from pkn_protocol.control.mailboxes import GuestDecision, MailboxPlace, MailboxR
 from pkn_protocol.invitations.invitation import BadInvitation
 from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.refusals import without_credentials
+from pknd.formats.http_client.urls import without_credentials
 from pknd.frontends.web.context import CONTEXT, form_field, redirect_to
 from pknd.frontends.web.notices.team import mailbox_form_notices
 from pknd.frontends.web.routing import WebRoute, get, post
