@@ -464,7 +464,7 @@ def _new_url_lacks_credentials(old: str, new: str) -> bool:
     """
     old_url = parse_web_address(old)
     new_url = parse_web_address(new)
-    if any(token not in new for token in tokens_in_path(old_url.path)):
+    if any(token not in new for token in tokens_in_path(old_url.path, is_feed=True)):
         return True
     values = (value or key for key, value in old_url.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
     tokens = (old_url.user, old_url.password, *values)

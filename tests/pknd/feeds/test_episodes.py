@@ -395,7 +395,9 @@ async def test_a_show_with_a_key_in_its_path_moves_only_with_that_key(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("paid", ["/rss/x7Kq2bZp9LmV4tRw8YcN3d", "/rss?key=x7Kq2bZp9LmV4tRw8YcN3d"])
+@pytest.mark.parametrize(
+    "paid", ["/rss/x7Kq2bZp9LmV4tRw8YcN3d", "/rss?key=x7Kq2bZp9LmV4tRw8YcN3d", "/3f786850e387550f"]
+)
 async def test_a_redirect_moves_a_paid_show_only_with_its_key(anna: Inside, site: Site, paid: str) -> None:
     feeds = anna.daemon.import_export.feeds
     moved = f"/new{paid}"

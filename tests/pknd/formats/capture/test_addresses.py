@@ -23,6 +23,8 @@ from pknd.formats.capture.secrets.addresses import private_url_reason
         "https://example.org/a;jsessionid=0A1B2C3D4E5F",
         "https://example.org/document/d/1qZx7KpT0vLm3RbYw9NcE2hUa-JdS8fGo4iXk6VtB5yA/edit",
         "https://example.org/s/kT4wqPz9LmXcR2b",
+        "https://example.org/feeds/3f786850e387550fdab836ed7e6dc881",
+        "https://example.org/show/3F786850-E387-550F-DAB8-36ED7E6DC881.rss",
     ],
 )
 def test_addresses_that_give_something_away(url: str) -> None:
@@ -35,6 +37,7 @@ def test_addresses_that_give_something_away(url: str) -> None:
         "wiki/List_of_Nobel_Laureates_in_1990",
         "commit/3f786850e387550fdab836ed7e6dc881de23001b",
         "@ann/how-tides-work-3f786850e387",
+        "how-to-feed-a-cat-3f786850e387550fdab836ed7e6dc881",
         "watch?v=kT4wqPz9LmX&t=12",
         "search?q=token&key=harmonica&code=de",
         "api/WebGL2RenderingContext#getActiveUniformBlockName",

@@ -19,6 +19,8 @@ _ACCESS_LINK_PATH = lazy_pattern(
     r"/(?:s|share|invite|reset|token|private|confirm|verify|unsubscribe)[/-](?=[a-z-]*[A-Z0-9])"
     r"([A-Za-z0-9]{15,}|[0-9a-f-]{36})"
 )
+_HEXADECIMAL_KEY = lazy_pattern(r"[0-9a-f]{8}(?:-?[0-9a-f]{4}){2,}+", re.IGNORECASE)
+_FEED_WORD = lazy_pattern(r"(?:^|[/.])(?:feeds?|rss|atom|podcasts?|xml)(?:[/.]|$)", re.IGNORECASE)
 
 
 def private_url_reason(url: str) -> str | None:
@@ -36,16 +38,20 @@ def private_url_reason(url: str) -> str | None:
     if (
         _PASSWORD_PARAMETER.search(searched_text)
         or any(not (value.isalpha() and value.islower()) for value in _TOKEN_PARAMETER.findall(searched_text))
-        or tokens_in_path(parts.path)
+        or tokens_in_path(parts.path, is_feed=bool(_FEED_WORD.search(parts.netloc + parts.path)))
         or any(map(_looks_random, _TOKEN_CANDIDATE.findall(parts.fragment)))
     ):
         return "the address seems to have an access token in it"
     return None
 
 
-def tokens_in_path(path: str) -> list[str]:
-    """List the parts of a URL's path that seem to be access tokens."""
-    return [*_ACCESS_LINK_PATH.findall(path), *filter(_looks_random, _TOKEN_CANDIDATE.findall(path))]
+def tokens_in_path(path: str, *, is_feed: bool) -> list[str]:
+    """List the parts of a URL's path that seem to be access tokens.
+
+    Hexadecimal digits count only for a feed, since those of a web page are mostly a public id.
+    """
+    tokens = [*_ACCESS_LINK_PATH.findall(path), *filter(_looks_random, _TOKEN_CANDIDATE.findall(path))]
+    return [*tokens, *_HEXADECIMAL_KEY.findall(path)] if is_feed else tokens
 
 
 def _looks_random(candidate: str) -> bool:
