@@ -265,6 +265,24 @@ test("hidden comments and unpublished files stay with their writer, and keep the
   assert.doesNotMatch(Host.sent.join(), /secret|comment|flock|%%|<!--/);
 });
 
+test("a half-typed comment stays private across paragraphs, until its opening marks go", () => {
+  const [ann, ben] = pair();
+  const exchange = () => {
+    ben.at("Topics").type("s");
+    settle(ann, ben);
+  };
+  ann.at("end.").type(" %%Z1\n Z2 Z3\n\nZ4", exchange);
+  ann.at("Z2").type("\nZ5", exchange);
+  ann.at("two").type(" <!-- Z6\nZ7", exchange);
+  ann.at("left").type(" hand", exchange);
+  assert.equal(ann.text().match(/Z\d/g)?.length, 7);
+  assert.doesNotMatch(Host.sent.join(), /Z/);
+  assert.match(ben.text(), /left hand/);
+  for (const mark of ["<!--", "%%"]) ann.at(mark, true).dispatch(ann.state.tr.deleteSelection());
+  settle(ann, ben);
+  assert.equal(ben.text().match(/Z\d/g)?.length, 7);
+});
+
 test("a half-typed comment stays private through undo, and when it comes back as Markdown", () => {
   const [ann, ben] = pair();
   const erase = (count: number) => {

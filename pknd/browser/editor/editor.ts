@@ -28,7 +28,7 @@ import { Menu } from "./menu.ts";
 import { pastePlugin } from "./paste/index.ts";
 import { growPicture, shrinkPicture } from "./pictures.ts";
 import { pointer } from "./pointer.ts";
-import { shortcuts } from "./rules.ts";
+import { closeLongComment, shortcuts } from "./rules.ts";
 import { tidyTables } from "./tables.ts";
 import { type Parted, withoutTitle } from "./title.ts";
 import { nodeViews } from "./views.ts";
@@ -46,6 +46,7 @@ function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding, anchors: A
     menu.plugin,
     completion(menu, host),
     shortcuts,
+    closeLongComment((shown) => binding.openComments(shown)),
     keymap({ "-": shrinkPicture, "+": growPicture, "=": growPicture }),
     ...keys(host),
     pointer(host),

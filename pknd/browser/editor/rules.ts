@@ -1,8 +1,8 @@
 // Markdown's shortcuts: typed marks become formats. Backspace right afterwards brings the marks back.
 
 import { InputRule, inputRules, textblockTypeInputRule, wrappingInputRule } from "prosemirror-inputrules";
-import type { MarkType } from "prosemirror-model";
-import { type EditorState, Selection, type Transaction } from "prosemirror-state";
+import type { MarkType, Node } from "prosemirror-model";
+import { type EditorState, type Plugin, Selection, type Transaction } from "prosemirror-state";
 import { findWrapping } from "prosemirror-transform";
 import { commentLength, commentOf, maskedText } from "./comments.ts";
 import { parse, schema } from "./markdown/index.ts";
@@ -71,6 +71,26 @@ function comment(
   const from = state.doc.resolve(start).start() + opening.index;
   if (isInOpenCode(state, from)) return null;
   return state.tr.replaceWith(from, end, commentOf(state.doc, from + opening[0].length, start, opening[0]));
+}
+
+/**
+ * Close a comment that began in an earlier paragraph. Only the marks at `typed` count, since a stray one that was
+ * in the page would take other people's text with it.
+ */
+export function closeLongComment(typed: (doc: Node) => number[]): Plugin {
+  const close = (state: EditorState, [closing]: RegExpMatchArray, start: number, end: number) => {
+    const text = maskedText(state.doc);
+    const opening = closing === "%%" ? "%%" : "<!--";
+    const places = Array.from(text.matchAll(OPENING), (mark) => mark[0] === opening && mark.index);
+    const isAbove = (at: number) => at < state.doc.resolve(start).start();
+    // The `%%` of "100%%" open none.
+    const from = typed(state.doc).findLast(
+      (at) => isAbove(at) && places.includes(at) && !/\d/.test(text[at - 1]),
+    );
+    if (from === undefined || isInOpenCode(state, from)) return null;
+    return state.tr.replaceWith(from, end, commentOf(state.doc, from + opening.length, start, opening));
+  };
+  return inputRules({ rules: [new InputRule(/%%$|-->$/, close, OUTSIDE_CODE)] });
 }
 
 function task(

@@ -217,7 +217,7 @@ def test_no_words_are_lost_shown_or_run_unnoticed(
             expect(text.locator("[src^=http], [href^=javascript], [name], [onerror]")).to_have_count(0)
             text.get_by_role("button", name="Keep this").last.click()
             caret_behind(page, "Warm.")
-            keys.type("\n%%see [[Pay]]%%\n%%two\nparagraphs%%")
+            keys.type("\n%%see [[Pay]]%%\n100%%\n%%two\nparagraphs, 70%%\n<!-- left open")
             expect(page.locator("[data-warnings]")).to_contain_text("Readers will see")
 
             # The heading no longer repeats the title, so readers would see it.
@@ -229,7 +229,11 @@ def test_no_words_are_lost_shown_or_run_unnoticed(
             (tmp_path / "oven.md").write_text(anna.pkn("show", item)["text"] + "\nMeanwhile.\n")
             anna.pkn("edit", item, str(tmp_path / "oven.md"))
             made = published(page, anna, "Done")
-            assert made["hidden_comments"] == ["%%see [[Pay]]%%", "%%ask Ben%%"]
+            assert made["hidden_comments"] == [
+                "%%see [[Pay]]%%",
+                "<!--two\n\nparagraphs, 70-->",
+                "%%ask Ben%%",
+            ]
             assert "Meanwhile." in made["text"] and "Hot." not in made["text"]
 
             go(page, address.partition("items/")[0] + "write?to=trusted")

@@ -63,6 +63,11 @@ export class Binding {
     return hidden.hasWords(doc, this.spans);
   }
 
+  /** List where the comments begin that the writer has not closed. */
+  openComments(doc: Node): number[] {
+    return this.spans.filter((one) => hidden.isOpen(doc, one)).map(([from]) => from);
+  }
+
   /** Before publishing: marks in a paragraph that never became a comment are text, which readers get. */
   release(doc: Node): void {
     if (!this.holdsWords(doc)) return;

@@ -26,20 +26,34 @@ const isBlank = (text: string) => !text.trim();
 export const hasWords = (doc: Node, spans: readonly Span[]) =>
   spans.some((one) => !isBlank(textIn(doc, one)));
 
+export const isOpen = (doc: Node, span: Span) => hasWords(doc, [span]) && !CLOSED.test(textIn(doc, span));
+
 /** Follow the private text through the writer's own change. A comment is private from its opening marks on. */
 export function spansAfter(spans: readonly Span[], tr: Transform): Span[] {
   const { doc, before, mapping } = tr;
   const found: Span[] = [];
+  // An open comment goes on in the next paragraph.
+  const openBefore = (pos: number) => found.filter((one) => one[1] <= pos && isOpen(doc, one));
+  const continues = (pos: number) => openBefore(pos).some(([, end]) => isBlank(textIn(doc, [end, pos])));
+  const isHeld = (pos: number) => found.some(([from, to]) => from <= pos && pos < to);
   const add = (from: number, to: number) => {
     const $from = doc.resolve(from);
     // Code without a language may be indented lines of HTML, in which the daemon hides comments.
     const isSurelyCode = $from.parent.type === nodes.code_block && $from.parent.attrs.language;
     if (from >= to || !$from.parent.isTextblock || isSurelyCode) return;
     const text = textIn(doc, [from, Math.min(to, $from.end())]);
-    if (isBlank(text) || (text.search(OPENING) === 0 && !marks.code.isInSet($from.nodeAfter?.marks ?? [])))
-      found.push([from, from + (CLOSED.exec(text)?.[0] ?? text).length]);
+    const opens = text.search(OPENING) === 0 && !marks.code.isInSet($from.nodeAfter?.marks ?? []);
+    if (!isBlank(text) && !opens && !openBefore(from).length) return;
+    const length = (CLOSED.exec(text)?.[0] ?? text).length;
+    found.push([from, from + length]);
+    // Enter may have split it.
+    if (length === text.length && to > $from.end())
+      doc.nodesBetween($from.after(), to, (block, pos) => {
+        if (block.isTextblock) add(pos + 1, Math.min(to, pos + 1 + block.content.size));
+        return !block.isTextblock;
+      });
   };
-  for (const span of spans) {
+  for (const span of spans.toSorted((one, other) => one[0] - other[0])) {
     const wasBlank = isBlank(textIn(before, span));
     const [from, to] = [mapping.map(span[0], 1), mapping.map(span[1], wasBlank ? -1 : 1)];
     if (wasBlank === isBlank(textIn(doc, [from, Math.max(from, to)]))) add(from, to);
@@ -48,12 +62,14 @@ export function spansAfter(spans: readonly Span[], tr: Transform): Span[] {
     doc.nodesBetween(from, to, (block, pos) => {
       if (!block.isTextblock) return true;
       const text = block.textBetween(0, block.content.size, "", "\ufffc");
+      const first = Math.max(from, pos + 1);
+      // A block that only moves was shared as it is.
+      const isOld = () => from <= pos && before.textContent.includes(block.textContent);
+      if (!isHeld(first) && continues(first) && !isOld()) add(first, Math.min(to, pos + 1 + text.length));
       for (const { index, 0: sign } of text.matchAll(OPENING)) {
         const at = pos + 1 + index;
-        const isNew = at < to && at + sign.length > from && !found.some(([a, b]) => a <= at && at < b);
-        // A block that only moves was shared as it is.
-        const isMoved = from <= pos && !spans.length && before.textContent.includes(block.textContent);
-        if (isNew && from < to && !isMoved) add(at, Math.max(to, at + sign.length));
+        const isNew = at < to && at + sign.length > from && !isHeld(at);
+        if (isNew && from < to && (spans.length || !isOld())) add(at, Math.max(to, at + sign.length));
       }
       return false;
     });
