@@ -9,20 +9,17 @@ from pkn_protocol.control.losses import WordHit
 from pkn_protocol.control.sign_offs import SIGNATURES_TYPE
 from pkn_protocol.pages.history import body_of, mergeable_type
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.hidden import read_insertions
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Payload, Record, Share, Tagging
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import Placement, read_placement
-from pkn_protocol.records.properties import all_property_blocks
 from pkn_protocol.records.recognised import is_recognised_part, read_part
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, check_proof
 from pkn_protocol.text.gaps import GAP
 from pkn_protocol.values import value_class
-from pknd.formats.capture.notes.properties import rewrite_properties
 from pknd.items.deleting.erasing_quotes import find_quoting_comments
 from pknd.items.deleting.losses import describe_losses, format_authors
 from pknd.items.deleting.plans import (
@@ -49,8 +46,8 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_payload, read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.discussion.recognised import stored_words
-from pknd.storage.store.records.items.hidden_comments import hidden_records
-from pknd.storage.store.records.items.properties import properties_of
+from pknd.storage.store.records.items.audience_changes import successor_items
+from pknd.storage.store.records.items.item_names import history_notes
 from pknd.storage.store.records.items.states import current_version, state_of, state_records_of
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, decode_stored
 from pknd.storage.store.store import Store
@@ -63,12 +60,6 @@ _WORDS_IN_FILE_WARNING = (
 )
 _EARLIER_TEAM_PROBLEM = (
     "it was written for an earlier team of this name, so it cannot be rewritten; erase it as a whole"
-)
-_PROPERTY = "your private property"
-_HIDDEN_COMMENT = "your private hidden comment"
-_PRIVATE_HITS_NOTE = (
-    "members never got the words in your properties or hidden comments, but lose the versions and comments "
-    "that these belong to"
 )
 
 
@@ -113,6 +104,17 @@ def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
     return [item for (item,) in db.execute(query, (circle,))]
 
 
+def circles_of_histories(db: sqlite3.Connection) -> dict[Cid, str]:
+    """Map each private "History of …" note to the circle in which its page is now."""
+    return {
+        note.record.item_id: circle
+        for note in history_notes(db)
+        for page in body_of(note.record).links
+        for item in (page, *successor_items(db, page))
+        if (circle := state_of(db, item).circle)
+    }
+
+
 def warn_of_folder_names(db: sqlite3.Connection, circle: str, words: WordMatcher) -> list[str]:
     """Warn about folders whose present or former name or title contains the words.
 
@@ -142,22 +144,13 @@ def plan_word_erasure(
     stored_versions = [
         stored
         for stored in state_records_of(db, state.item)
-        if stored.record.is_item and stored.record.audience == state.circle
+        if stored.record.is_item and stored.record.audience == state.audience
         if not (state.ended and stored.record.id in state.heads)
     ]
     texts = {version.record.id: _read_searchable_text(db, files, version) for version in stored_versions}
     remarks = circle_remarks(db, state)
     results = [
-        (
-            record,
-            _search_record(
-                words,
-                record,
-                texts.get(record.id),
-                _read_private_parts(db, record),
-                is_current=not record.is_item or record.id in state.readable_versions,
-            ),
-        )
+        (record, _search_record(words, record, texts.get(record.id), state))
         for record in (*(version.record for version in stored_versions), *remarks)
     ]
     versions = [record for record, result in results if result.hits and record.is_item]
@@ -171,10 +164,7 @@ def plan_word_erasure(
         hits.append(WordHit("comment on", " ".join(quote.exact.split())[:_MAX_SHOWN_QUOTE_CHARS], "", ""))
     spared_hits = _distinct_hits(hit for _, result in results for hit in result.spared_hits)
     erasure_result = _plan_erasure(db, files, state, words, view, texts, versions, matching_remarks)
-    erasure_result = _without_rewrite_for_other_team(db, erasure_result)
-    erasure_result = _with_redacted_properties(db, erasure_result, words)
-    if (plan := erasure_result.plan) and any(_has_only_private_hits(result) for _, result in results):
-        erasure_result = replace(erasure_result, plan=replace(plan, notes=(*plan.notes, _PRIVATE_HITS_NOTE)))
+    erasure_result = _without_forbidden_rewrite(db, erasure_result)
     is_partly_searched = any(_is_partly_searched(db, version) for version in stored_versions)
     may_have_pictures = any(
         document_of(version.record) or "data:image/" in (texts[version.record.id] or "")
@@ -262,33 +252,16 @@ def _plan_erasure(
     return WordSearchResult(replace(plan, draft_survivor=version, notes=notes), problem)
 
 
-def _has_only_private_hits(result: WordSearchResult) -> bool:
-    return bool(result.hits) and all(hit.place in (_PROPERTY, _HIDDEN_COMMENT) for hit in result.hits)
-
-
-def _without_rewrite_for_other_team(db: sqlite3.Connection, result: WordSearchResult) -> WordSearchResult:
-    """Give up a plan whose cleaned text would reach members for whom the item was not written."""
+def _without_forbidden_rewrite(db: sqlite3.Connection, result: WordSearchResult) -> WordSearchResult:
+    """Give up a plan whose cleaned text would leave the user's trash, or reach another team's members."""
     plan = result.plan
     if plan is None or plan.erases_whole_item or not (plan.draft_survivor or plan.redacted_words):
         return result
+    if plan.state.is_in_own_trash:
+        return WordSearchResult(problem="it is in your trash; erase it as a whole")
     if is_of_earlier_team(db, plan.state.circle or "", plan.state.item):
         return WordSearchResult(problem=_EARLIER_TEAM_PROBLEM)
     return result
-
-
-def _with_redacted_properties(
-    db: sqlite3.Connection, result: WordSearchResult, words: WordMatcher
-) -> WordSearchResult:
-    """Keep the words out of the user's properties, which the new version would otherwise repeat."""
-    plan = result.plan
-    if plan is None or (make_draft := plan.draft_survivor) is None:
-        return result
-    properties = properties_of(db, plan.state.item)
-    if not words.matches_any(properties):
-        return result
-    redacted = rewrite_properties(properties, words.erase_from)
-    plan = replace(plan, draft_survivor=lambda store: replace(make_draft(store), all_properties=redacted))
-    return replace(result, plan=plan)
 
 
 def _redact_recognised_words(
@@ -379,6 +352,9 @@ def _prepare_redacted_version(
 
     def draft(store: Store) -> UnsignedVersion:
         new_draft = make_draft(store)
+        if new_draft.base is not None:
+            # An erasure adds no words of the user's, so a block still hides a saved history.
+            new_draft = new_draft.with_fields(speaker_hash=body_of(new_draft.base).speaker_hash)
         parsed = new_draft.parsed
         name = parsed.name and words.erase_from(parsed.name)
         url = None if words.matches_any(parsed.url) else parsed.url
@@ -435,28 +411,12 @@ def _read_proof_text(db: sqlite3.Connection, files: BlockFiles, payload: Payload
     return "\n".join((*names, *(content.decode(errors="replace") for content in proof.contents)))
 
 
-def _read_private_parts(db: sqlite3.Connection, record: Record) -> list[tuple[str, str]]:
-    """Read the user's properties and hidden comments that are erased with a record, each with its label."""
-    hidden = [stored.record for stored in hidden_records(db, record.item_id, record.id, with_bytes=False)]
-    return [
-        *((_PROPERTY, block) for block in all_property_blocks(hidden)),
-        *((_HIDDEN_COMMENT, text.decode(errors="replace")) for _, text in read_insertions(hidden)),
-    ]
-
-
 def _search_record(
-    words: WordMatcher,
-    record: Record,
-    text: str | None,
-    private_parts: Sequence[tuple[str, str]],
-    *,
-    is_current: bool,
+    words: WordMatcher, record: Record, text: str | None, state: ItemState
 ) -> WordSearchResult:
-    shared_parts = [
-        (place if is_current else "old version", field_text)
-        for place, field_text in _searchable_fields(record, text)
-    ]
-    result = search_texts(words, [*shared_parts, *private_parts])
+    is_old = record.is_item and record.id not in state.readable_versions
+    fields = _searchable_fields(record, text)
+    result = search_texts(words, (("old version" if is_old else place, value) for place, value in fields))
     # An excerpt repeats the text, and may end in half a word.
     if isinstance(record.body, Item) and not (result.hits or result.spared_hits):
         return search_texts(words, [("excerpt", record.body.excerpt)])

@@ -133,9 +133,8 @@ class Erasure:
         without knowing of the erasure has a lower level. It is called late, and is left out of the text.
         """
         versions = (record.id for record in self.dropped if record.is_item)
-        return self.outcome is DeletionOutcome.CLEANED and not set(self.state.late_versions).issuperset(
-            versions
-        )
+        cleans_shared_item = self.outcome is DeletionOutcome.CLEANED and self.state.circle is not None
+        return cleans_shared_item and not set(self.state.late_versions).issuperset(versions)
 
     @property
     def lost_records(self) -> list[Record]:

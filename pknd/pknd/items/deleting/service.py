@@ -110,7 +110,7 @@ class DeletionService:
             if isinstance(event, RetractSummary)
         ]
         search = plan.search
-        erased = list(search.drafts.values()) if search else []
+        erased = search.private_texts if search else []
         for target in reversed(plan.erasures):
             losses = await self._store.read(partial(count_losses, records=target.plan.dropped))
             erased.append(self._describe_target(target, target.plan, losses, None))
@@ -128,7 +128,7 @@ class DeletionService:
         await self._delete_annexes(plan)
         files = _outcomes_by_id(plan.annexes)
         search = plan.search
-        erased = await self._clean_drafts(search) if search else []
+        erased = await self._clean_private_texts(search) if search else []
         # The originals of moved items are last in the list. They are deleted first, since a second call would
         # not find them.
         for number, target in enumerate(reversed(plan.erasures)):
@@ -158,12 +158,16 @@ class DeletionService:
         if deletions := _collect_deletions(remaining):
             await self._publisher.commit(await self.eraser.build_records(deletions))
 
-    async def _clean_drafts(self, search: WordSearch) -> list[RetractedItem]:
-        """Erase the words from the user's drafts, and remember them for those that an open editor saves."""
-        cleaned = list(search.drafts.values())
+    async def _clean_private_texts(self, search: WordSearch) -> list[RetractedItem]:
+        """Erase the words from what only the user has, and remember them for what an open editor saves.
+
+        This comes first, since an item's new version repeats its properties.
+        """
+        cleaned = search.private_texts
         search.remember_words(self.erased_words)
         if cleaned:
             await self._store.write(search.clean_drafts)
+            await self._publisher.commit_plan(search.plan_private_parts)
         return cleaned
 
     async def erase(

@@ -20,14 +20,17 @@ from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.items.deleting.erasing_words import (
     WordSearchResult,
     circle_items,
+    circles_of_histories,
     plan_word_erasure,
     search_texts,
     warn_of_folder_names,
 )
 from pknd.items.deleting.plans import DeletionOutcome, Erasure
+from pknd.items.deleting.private_parts import plan_private_erasure, read_private_parts
 from pknd.items.deleting.recent_words import RecentlyErasedWords
 from pknd.items.deleting.typed_text import list_draft_texts
 from pknd.items.deleting.words import WordMatcher
+from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.social.circles.control.work_report import count_waiting_changes
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.view import PeopleView
@@ -97,12 +100,18 @@ class WordSearch:
         self._unerased_hits = list[tuple[str, WordsLeft]]()
         self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
         """The planned erasures, each as (page title, plan, hits)."""
-        self.drafts = dict[str, RetractedItem]()
+        self._drafts = dict[str, RetractedItem]()
+        self._private_parts = dict[Cid, RetractedItem]()
+        self._circle_by_history = dict[Cid, str]()
 
     async def run(self) -> AsyncIterator[Progress]:
         store = self._store
         items = await store.read(
             lambda db: [item for circle in self._searched_circles for item in circle_items(db, circle)]
+        )
+        self._circle_by_history = await store.read(circles_of_histories)
+        items += (
+            note for note, circle in self._circle_by_history.items() if circle in self._searched_circles
         )
         for number, batch in enumerate(slice_into_batches(items, _BATCH_SIZE)):
             yield Progress(
@@ -132,8 +141,18 @@ class WordSearch:
         recent.add(self._words, self._target_circles)
 
     def clean_drafts(self, db: sqlite3.Connection) -> None:
-        for name in self.drafts:
+        for name in self._drafts:
             erase_words_in_draft(db, name, partial(self._words.erase_from, media_type=MARKDOWN))
+
+    def plan_private_parts(self, db: sqlite3.Connection) -> list[UnsignedRecord]:
+        return [
+            draft for item in self._private_parts for draft in plan_private_erasure(db, item, self._words)
+        ]
+
+    @property
+    def private_texts(self) -> list[RetractedItem]:
+        """The user's drafts, properties and hidden comments that are to be cleaned."""
+        return [*self._drafts.values(), *self._private_parts.values()]
 
     @property
     def leftovers(self) -> tuple[WordsLeft, ...]:
@@ -167,20 +186,18 @@ class WordSearch:
             finding = plan_word_erasure(db, self._store.files, state, self._words, self._view)
             ref = cid_text(state.item)
             title = self._words.erase_from(state.text_merge.title)
-            if (
-                self._decide_erasure(
-                    ref, title, state.circle or "", finding, can_erase=finding.plan is not None
-                )
-                and finding.plan
-            ):
+            circle = state.circle or self._circle_by_history.get(state.item, "")
+            own_hits = search_texts(self._words, read_private_parts(db, state.item))
+            if own_text := self._decide_private_erasure(ref, f"{title} (private parts)", circle, own_hits):
+                self._private_parts[state.item] = own_text
+            can_erase = finding.plan is not None
+            if self._decide_erasure(ref, title, circle, finding, can_erase=can_erase) and finding.plan:
                 self.plans.append((title, finding.plan, self._hits_for_display(finding.hits)))
-            if (
-                finding.is_partly_searched or finding.may_have_pictures
-            ) and state.circle in self._target_circles:
+            if (finding.is_partly_searched or finding.may_have_pictures) and circle in self._target_circles:
                 self._unsearchable_files[
                     _UNSEARCHABLE_WARNING if finding.is_partly_searched else _PICTURES_NOT_SEARCHED_WARNING
                 ][state.item] = repr(title)
-            if finding.problem is not None and state.circle in self._target_circles:
+            if finding.problem is not None and circle in self._target_circles:
                 self._problems.append(f"{title!r} (pkn:{ref}): {finding.problem}")
 
     def _warn_of_waiting_changes(self, db: sqlite3.Connection) -> None:
@@ -210,18 +227,24 @@ class WordSearch:
             search_result = search_texts(self._words, [("draft", text) for text in texts])
             ref = cid_text(base.item) if base else ""
             title = f"{self._words.erase_from(draft.content.title) or 'Untitled'} (draft)"
-            if self._decide_erasure(ref, title, circle, search_result, can_erase=True):
-                note = f"your draft gets {GAP} in place of the words"
-                label = audience_label(self._view, circle)
-                self.drafts[draft.id] = RetractedItem(
-                    ref,
-                    title,
-                    label,
-                    0,
-                    act=DeletionOutcome.CLEANED.value,
-                    notes=(note,),
-                    hits=self._hits_for_display(search_result.hits),
-                )
+            if own_text := self._decide_private_erasure(ref, title, circle, search_result):
+                self._drafts[draft.id] = own_text
+
+    def _decide_private_erasure(
+        self, ref: str, title: str, circle: str, finding: WordSearchResult
+    ) -> RetractedItem | None:
+        """Describe the erasure in a text that only the user has. Return None if it is not to be cleaned."""
+        if not self._decide_erasure(ref, title, circle, finding, can_erase=True):
+            return None
+        return RetractedItem(
+            ref,
+            title,
+            audience_label(self._view, circle),
+            0,
+            act=DeletionOutcome.CLEANED.value,
+            notes=(f"gets {GAP} in place of the words, on your computers only",),
+            hits=self._hits_for_display(finding.hits),
+        )
 
     def _search_legacy_drafts(self, db: sqlite3.Connection) -> None:
         """Report the drafts from release 0.4 that contain the words.
@@ -229,7 +252,7 @@ class WordSearch:
         Those drafts cannot be cleaned here. They are stored as editing steps, which only the browser's editor
         can turn into text.
         """
-        cleaned_refs = {draft.id for draft in self.drafts.values()}
+        cleaned_refs = {draft.id for draft in self._drafts.values()}
         for row in (candidate for candidate in draft_rows(db) if candidate.survived_drops is not None):
             state = state_of(db, row.item)
             ref = cid_text(row.item)

@@ -188,10 +188,8 @@ def _store_properties(db: sqlite3.Connection, checks: WriteChecks, version: Sign
     earlier_records = property_records(db, earlier_item) if earlier_item else []
     earlier = joined_text(earlier_records)
     text = draft.parsed.properties
-    if draft.all_properties is not None:
-        text = draft.all_properties
     # An editor shows none, and neither has a team's export. So only a changed source file says all of them.
-    elif draft.source is None or draft.parsed.exported_id:
+    if draft.source is None or draft.parsed.exported_id:
         text = merge_properties(earlier, text)
     elif earlier_records and (known := source_at(db, draft.moved_from or draft.source.path)):
         text = earlier if known.file.front_matter == draft.source.front_matter else text

@@ -80,8 +80,6 @@ class UnsignedVersion:
     base: Record | None = None
     """The version that the draft continues."""
     feed_entry: FeedEntryInfo | None = None
-    all_properties: str | None = None
-    """The properties that take the place of the item's present ones, instead of joining them."""
     web_page: SavedPage | None = None
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None

@@ -125,6 +125,11 @@ def retraction_draft(
     )
 
 
+def hidden_comment_drafts(text: Record, passages: Sequence[Insertion]) -> list[UnsignedRecord]:
+    """Draft the records that keep the comments cut from a text. Only the user's own devices get them."""
+    return [_draft_private_companion(text, fields) for fields in hidden_fields(text.id, passages)]
+
+
 def web_page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
     """Draft the records that store a bookmark's web page. Only the user's own devices get them."""
     return [_draft_private_companion(version, fields) for fields in encode_saved_page(version.id, page)]
@@ -260,10 +265,8 @@ class WriteChecks:
 
     def store_hidden(self, text: Record, passages: Sequence[Insertion]) -> None:
         """Store the private comments that were cut from a text, for the user's devices alone."""
-        if not passages:
-            return
-        for fields in hidden_fields(text.id, passages):
-            self._sign_and_store(_draft_private_companion(text, fields))
+        for draft in hidden_comment_drafts(text, passages):
+            self._sign_and_store(draft)
             # The other devices need this record before the text.
             self.to_announce.insert(0, self.to_announce.pop())
 
