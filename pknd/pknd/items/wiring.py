@@ -18,9 +18,9 @@ from pknd.items.audience_changes.service import AudienceChanger
 from pknd.items.audience_changes.shared_by_mistake import SharedByMistake
 from pknd.items.contents.broken_libraries import BrokenLibraries
 from pknd.items.contents.previews import Media
-from pknd.items.deleting.duplicates import DuplicateItems
 from pknd.items.deleting.kept_words import ErasedWorkSaver
 from pknd.items.deleting.postponed import PostponedNarrowing
+from pknd.items.deleting.twins.merging import DuplicateItems
 from pknd.items.drafts.service import Drafts
 from pknd.items.drafts.sweeping import DraftSweeper
 from pknd.items.editing.joins import JoinPublisher

@@ -35,7 +35,7 @@ class Topic(IntEnum):
     OWN_ITEMS = auto()
     """A new version that the user wrote, on any device."""
     OTHER_DEVICES_ITEMS = auto()
-    """A new item or a retraction that the user wrote on another device."""
+    """A new item or a retraction that the user wrote on another device, or a drop in a named circle."""
     REMARKS = auto()
     """A new record that is no item, such as a comment or a retraction."""
     CIRCLE_RECORDS = auto()
@@ -136,7 +136,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
     ),
     Topic.OTHER_DEVICES_ITEMS: (
         f"INSERT ON record WHEN (new.item = new.id OR new.kind = 'retraction') AND new.author = {OWNER_SQL}"
-        f" AND new.signer <> {DEVICE_SQL}",
+        f" AND new.signer <> {DEVICE_SQL} OR new.kind = 'drop' AND instr(new.audience, '/')",
     ),
     Topic.REMARKS: tuple(
         f"{event} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM_SQL})" for event in _RECORD_TAKES_EFFECT_TRIGGERS

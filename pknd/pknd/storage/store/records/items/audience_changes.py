@@ -157,6 +157,18 @@ def redirect_notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
     return None if row is None else decode_record(row[0])
 
 
+def notices_signed_by(db: sqlite3.Connection, device: bytes) -> list[Cid]:
+    rows = db.execute(
+        "SELECT id FROM record INDEXED BY record_notice WHERE is_notice AND signer = ?", (device,)
+    )
+    return [Cid(cid) for (cid,) in rows]
+
+
+def retractions_of(db: sqlite3.Connection, item: Cid) -> list[Record]:
+    rows = db.execute("SELECT block FROM record WHERE item = ? AND +kind = 'retraction'", (item,))
+    return [decode_record(block) for (block,) in rows]
+
+
 def live_items_with_notice(db: sqlite3.Connection, owner: bytes) -> list[Cid]:
     """List a person's items that have a current version, although a notice says that they have moved."""
     rows = db.execute(

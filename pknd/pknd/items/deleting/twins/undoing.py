@@ -1,0 +1,104 @@
+"""Undoing of a merge whose kept item was deleted by somebody who did not know of the merge."""
+
+import sqlite3
+from functools import partial
+
+from pkn_protocol.pages.erasures import plan_drops
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import ENDED_ERASED, Record
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.items.deleting.retract import may_delete_alone
+from pknd.items.publishing.preconditions import WriteConflict
+from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.write_checks import UnsignedRecord
+from pknd.items.references import find_previous_version
+from pknd.items.versions.item_text import load_versions
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.items.audience_changes import (
+    notices_signed_by,
+    redirect_notice_of,
+    replacement_or_trashed,
+    restore_source_files,
+    retractions_of,
+)
+from pknd.storage.store.records.items.own_trash import waits_for_file, withdrawal_of
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import StoredRecord
+
+
+async def undo_stranded_merges(env: Environment, publisher: Publisher) -> None:
+    for notice in await env.store.read(partial(find_stranded_notices, env=env, people=publisher.people)):
+        try:
+            draft = await env.store.read(partial(_draft_undoing, notice=notice, publisher=publisher))
+            await publisher.commit([draft])
+        except WriteConflict:
+            log.event("duplicates.changed_meanwhile")
+        except DomainError as error:
+            log.failure("duplicates.not_restored", error)
+
+
+def find_stranded_notices(db: sqlite3.Connection, env: Environment, people: PeopleView) -> list[StoredRecord]:
+    # Only the computer that merged undoes the merge.
+    notices = load_versions(db, notices_signed_by(db, env.keys.device))
+    return [notice for notice in notices if _is_stranded(db, notice, people)]
+
+
+def _draft_undoing(db: sqlite3.Connection, notice: StoredRecord, publisher: Publisher) -> UnsignedRecord:
+    """Draft the drop that takes a notice back, so that the version before it is current again.
+
+    A new version would reach the members who have joined without the history.
+    """
+
+    def require_stranded(db: sqlite3.Connection) -> None:
+        if not _is_stranded(db, notice, publisher.people):
+            raise WriteConflict
+
+    record = notice.record
+    spare_version = find_previous_version(db, notice).record
+    [(dropped_ids, fields)] = plan_drops(state_of(db, record.item_id), [record], about=None)
+    return UnsignedRecord(
+        DROP,
+        record.audience,
+        record.item_id,
+        dropped_ids,
+        fields,
+        use_older_keys=True,
+        in_transaction=partial(restore_source_files, item=body_of(record).links[0], version=spare_version),
+        preconditions=(require_stranded,),
+    )
+
+
+def _is_stranded(db: sqlite3.Connection, notice: StoredRecord, people: PeopleView) -> bool:
+    """Tell whether a merge's notice leads to an item that another computer deleted, and its copy may return.
+
+    A computer that knows of the merge deletes the spare copy too, unless others have written on it.
+    """
+    record = notice.record
+    links = body_of(record).links
+    if record.audience == PRIVATE or not links:
+        return False
+    spare = record.item_id
+    kept = state_of(db, links[0])
+    is_erased = kept.ended == ENDED_ERASED and kept.audience == record.audience
+    return (
+        (is_erased or _is_retracted_elsewhere(db, kept.item, record))
+        and redirect_notice_of(db, spare) == record
+        and withdrawal_of(db, spare) is None
+        # Such an item never expires, and a computer that has the file restores it.
+        and not waits_for_file(db, kept)
+        and may_delete_alone(db, people, notice)
+    )
+
+
+def _is_retracted_elsewhere(db: sqlite3.Connection, kept: Cid, notice: Record) -> bool:
+    is_retracted = any(
+        (retraction.author, retraction.audience) == (notice.author, notice.audience)
+        and retraction.by != notice.by
+        for retraction in retractions_of(db, kept)
+    )
+    return is_retracted and replacement_or_trashed(db, kept) is None
