@@ -621,7 +621,9 @@ class Mailbox:
     async def _find_team(self, letters: Sequence[OpenedLetter]) -> str | None:
         if self.saved.circle is None:
             view = self._deps.people.view
-            circle = find_team(self.saved, [*view.circles, *view.teams], letters, view.me)
+            circle = await asyncio.to_thread(
+                find_team, self.saved, [*view.circles, *view.teams], letters, view.me
+            )
             await self._update_saved_mailbox(replace(self.saved, circle=circle))
         return self.saved.circle
 

@@ -6,6 +6,7 @@ again by its name. An admin answers the requests to join and to leave.
 
 import sqlite3
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 
 from pkn_protocol.channel.messages import JoinState
@@ -13,7 +14,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.invitations.links import link_key, pin_of
 from pkn_protocol.invitations.text import read_invitation
-from pkn_protocol.mailbox.bodies import REFUSAL_KINDS, Knock, Refusal, make_knock
+from pkn_protocol.mailbox.bodies import REFUSAL_KINDS, Knock, Letter, Refusal, make_knock
 from pkn_protocol.mailbox.files import Cover, FileKind
 from pkn_protocol.mailbox.receipts import (
     is_recently_expired,
@@ -27,6 +28,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.teams.changes import Rename, verified_changes
 from pkn_protocol.teams.team import LogCircle
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.letters import OpenedLetter
@@ -49,26 +51,36 @@ def find_team(
     """Find the id of the team that a newly added mailbox belongs to.
 
     The team is identified by the mailbox's invitation link, or else by the team name that the user typed.
-    Raise DomainError if several teams have that name.
+    Raise DomainError if several teams have that name. Blocking.
     """
     if saved.invitation:
         link = read_invitation(saved.invitation)
         circles = [*known_circles, *(opened.letter.circle for opened in letters)]
         return next((circle for circle in circles if pin_of(link.secret, circle) == link.pin), None)
-    matching = [
-        opened
-        for opened in letters
-        if (name_in(opened.letter.circle) or "").casefold() == saved.name.casefold()
-    ]
+    named_circles = {opened.letter.circle for opened in letters if _has_name(opened.letter, saved.name)}
+    matching = sorted(
+        (opened for opened in letters if opened.letter.circle in named_circles),
+        key=lambda opened: opened.cover.time,
+    )
     # Anybody who can write there could invent a team of that name, but cannot forge the user's letter.
-    candidates = {
-        opened.letter.circle
-        for opened in [opened for opened in matching if opened.cover.author == me] or matching
-    }
+    own_letters = [opened for opened in matching if opened.cover.author == me]
+    # A founder's teams share a name only if the earlier one was deleted.
+    circles = [opened.letter.circle for opened in own_letters or matching]
+    candidates = {circle.partition("/")[0]: circle for circle in circles}
     if len(candidates) > 1:
         message = f'"{saved.address}" has {len(candidates)} teams called "{saved.name}"'
         raise DomainError(ErrorCode.AMBIGUOUS, message, "join with an admin's invitation")
-    return next(iter(candidates), None)
+    return next(iter(candidates.values()), None)
+
+
+def _has_name(letter: Letter, name: str) -> bool:
+    """Tell whether a letter's team has or had a name."""
+    names = [name_in(letter.circle) or ""]
+    # An invalid letter is reported once its team is found.
+    with suppress(ValueError):
+        acts = (change.act for change in verified_changes(letter.changes))
+        names += [act.name for act in acts if isinstance(act, Rename)]
+    return name.casefold() in map(str.casefold, names)
 
 
 async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, circle: str) -> None:

@@ -97,6 +97,26 @@ async def test_a_continuation_keeps_the_mailbox_and_its_end_reaches_all(tmp_path
         await refused(daemon.network.mailboxes.use(CIRCLE, str(team.drive)), "conflict")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["flight", CIRCLE], ids=["renamed", "name of a deleted team"])
+async def test_a_recovered_home_finds_its_team_by_the_present_name(tmp_path: Path, name: str) -> None:
+    team = Apart(tmp_path, "Anna")
+    [anna] = await team.found()
+    async with awake(anna) as daemon:
+        if name == CIRCLE:
+            await daemon.social.circles.delete(CIRCLE)
+            await settle(60)
+            await daemon.social.circles.create(CIRCLE, CircleRequest())
+            await daemon.network.mailboxes.use(CIRCLE, str(team.drive), yes=True)
+        else:
+            await daemon.social.circles.rename(CIRCLE, CircleRequest(name=name))
+        await write(anna, "Handbook", name)
+    type_words(new := another_machine(anna), anna)
+    async with awake(new) as daemon:
+        await daemon.network.mailboxes.use(name, str(team.drive))
+        assert readable(new) == {"Handbook"}
+
+
 @pytest.mark.long
 async def test_a_removed_admins_revenge_is_refused_by_a_member_who_has_heard(tmp_path: Path) -> None:
     team = Apart(tmp_path, "Anna", "Bruno", "Carla")
