@@ -61,7 +61,9 @@ class UploadMatcher(FileMatcher):
                     payload := body_of(version.record).payload
                 ):
                     self._candidates[payload.size].append((source, version.record))
-            self.finish(missing, ())
+            # The rules read each open file, which a first upload is spared.
+            if missing or self._occupants:
+                self.finish(missing, ())
         return {self._numbers[path]: source.item for path, source in self.matches.items()}
 
     def _list_items(self) -> Iterator[Source]:

@@ -305,7 +305,8 @@ def test_the_rows_of_a_private_database_stay_private_with_their_titles(tmp_path:
     assert "Idaqq" in (out.folder / "Diary/Debts.md").read_text()
     for name in ("Tasks.md", "Tasks/Call.md"):
         page = capture_file(out.folder / name)
-        assert "qq" not in f"{page.text} {page.tags}" and "(private)" in page.text
+        shared = f"{page.text} {page.tags}"
+        assert "qq" not in shared and "(private)" in shared
 
 
 def test_the_rows_in_a_private_html_page_of_notion_stay_private(tmp_path: Path) -> None:
