@@ -71,4 +71,4 @@ async def test_the_spare_twin_returns_for_its_old_readers(tmp_path: Path, act: s
                     await imported(laptop, write(there, {"oak.md": note("Oak", "Tall.")}))
                     await settle()
                     assert await list_ids() == [spare]
-                    assert "Tall." in await text_of(bea.daemon, spare)
+                    assert "Tall." in str(await text_of(bea.daemon, spare))

@@ -230,11 +230,11 @@ async def test_the_old_teams_later_edit_stays_out_of_a_continuation(team: Team) 
     await items.edit(handbook, EditRequest(title="Manual"))
     await settle()
     assert titles(bruno) == titles(chiara) == {"Manual"}
-    assert "Secret" not in await text_of(bruno.daemon, handbook)
+    assert "Secret" not in str(await text_of(bruno.daemon, handbook))
     await chiara.daemon.social.circles.join("Anna/aero", YES)
     await settle()
     assert titles(chiara) == {"Handbook"}
-    assert "Secret" in await text_of(chiara.daemon, handbook)
+    assert "Secret" in str(await text_of(chiara.daemon, handbook))
 
 
 async def test_a_page_of_a_left_continuation_does_not_stop_an_erasure_of_words(team: Team) -> None:
