@@ -33,6 +33,7 @@ class HiddenContent(StrEnum):
     MAIL_SOURCE = "a mail's source, with all its headers, link addresses and versions of its text"
     FURTHER_MAILS = "several mails with all their headers"
     CAMERA_DATA = "the camera data of photos, such as their location"
+    UNCLEANED = "camera data that pkn cannot remove, which may include a location"
     SOURCE_COMMENTS = "comments in its source"
     RAW_DATA = "raw data"
     UNKNOWN_FORMAT = "content in a format that pkn cannot read"

@@ -39,7 +39,6 @@ from pknd.importing.round_trip.unpacked_exports import (
 )
 from pknd.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile, describe_failure
 from pknd.items.contents.fingerprints import FingerprintIndex
-from pknd.items.contents.payloads import retains_location
 from pknd.items.contents.saved_files import SavedFiles
 from pknd.items.links.file_names import mention_keys
 from pknd.items.links.targets import (
@@ -274,7 +273,6 @@ class FileScanner:
             predates_rules=predates_rules,
             stays_file=parsed.kind == "file",
             is_drawing=parsed.is_drawing or is_canvas(read.path.name),
-            has_location=retains_location(parsed),
             has_omissions=bool(parsed.omissions),
             has_text=parsed.text is not None,
             is_blank=parsed.text is not None and not parsed.text.strip(),
@@ -415,7 +413,6 @@ class FileScanner:
             old_audience=None if source is None else listed.audience,
             notices=content_warnings(read.parsed),
             stays_file=read.parsed.kind == "file",
-            has_location=retains_location(read.parsed),
             export_match=listed.match,
             is_own_export=True,
             stated_audience=read.parsed.audience,

@@ -34,6 +34,7 @@ from pknd.importing.round_trip.returning_files import ExportMatch
 from pknd.importing.round_trip.team_files import TeamFiles
 from pknd.items.contents.findings import (
     MAYBE_RESTRICTED,
+    UNCLEANED,
     UNCOVERED_PICTURES,
     Concern,
     Finding,
@@ -41,6 +42,7 @@ from pknd.items.contents.findings import (
     findings_of_fields,
     findings_of_file,
 )
+from pknd.items.contents.payloads import retains_location
 from pknd.items.links.file_names import FileNameIndex
 from pknd.items.links.targets import (
     outermost_folders,
@@ -102,8 +104,6 @@ class ScannedFile:
     """Whether the file is a drawing or a canvas: an attachment that decides on its own pictures' readers."""
     shown: tuple[int, ...] = ()
     """The files that it shows without a link, as a canvas does."""
-    has_location: bool = False
-    """Whether the file may reveal where it was taken, even after its metadata is removed."""
     needs_link: bool = False
     """Whether the file is part of an export, and stays private unless a page embeds it or links to it."""
     predates_rules: bool = False
@@ -288,11 +288,14 @@ class ImportScan:
             findings += (MAYBE_RESTRICTED,)
         if path in self.converted.conversions.shape_warnings:
             findings += (UNCOVERED_PICTURES,)
-        if not findings:
+        is_uncleaned = retains_location(parsed)
+        if not findings and not is_uncleaned:
             return ()
         if path in self.converted.conversions.attachment_paths and not parsed.is_from_mail:
             # The user is asked about the page that was made from it.
-            return tuple(finding for finding in findings if finding.concern is Concern.CREDENTIAL)
+            findings = tuple(finding for finding in findings if finding.concern is Concern.CREDENTIAL)
+        if is_uncleaned:
+            findings += (UNCLEANED,)
         if is_exported or self.converted.is_converted_entry(path):
             return tuple(finding for finding in findings if finding.concern is not Concern.OPAQUE)
         return findings

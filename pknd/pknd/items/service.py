@@ -49,7 +49,6 @@ from pknd.base.services import PayloadContent
 from pknd.formats.capture.files.reading import format_path as shown_path
 from pknd.formats.capture.notes.properties import format_value, read_properties
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.items.contents.payloads import retains_location
 from pknd.items.contents.previews import Media
 from pknd.items.contents.reader import ContentReader
 from pknd.items.contents.saved_files import record_saved_versions
@@ -87,7 +86,6 @@ from pknd.items.publishing.preconditions import retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.typed_folders import checked_folder, checked_optional_folder
-from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.reading.bookmarks import BookmarkList
@@ -166,7 +164,6 @@ _MAX_RELATED_ITEMS = 3
 _MAX_PHOTO_ASPECT = 2.5
 _MEMO_CHARS = 8_000_000
 """Size of the cache of rendered texts and resolved links. It fits a few hundred typical pages."""
-_LOCATION_WARNING = "it may still say where it was taken: pkn cannot clean this format"
 _STRANGERS_CURSOR_PREFIX = "p"
 """Prefix of a pagination cursor that points among strangers' items. Lists show those items last."""
 _NON_PUBLIC_FILTER = "sealed"
@@ -315,11 +312,11 @@ class Items:
             check_team_offer(self._people.view, request, draft.audience, draft.parsed.audience)
         await publisher.commit([signed_draft])
         await self._mark_file_not_attachment(request, signed_draft.record)
-        extra_warnings = await asyncio.to_thread(self.warn_of_location, signed_draft.draft)
+        extra_warnings: tuple[str, ...] = ()
         # A conflict is left out here, since the warnings on any new version report it.
         if signed_draft.draft.item is not None and signed_draft.draft.source is not None:
             merge_message = await merge_with_edits(self._env, publisher, signed_draft.record.id)
-            extra_warnings += (
+            extra_warnings = (
                 () if merge_message is None or isinstance(merge_message, Notice) else (merge_message,)
             )
         parsed = signed_draft.draft.parsed
@@ -940,12 +937,6 @@ class Items:
             return Tags(tuple(TagCount(tag, count) for tag, count in tag_counts(db, author_id, limit=limit)))
 
         return await self._env.store.read(count_tags)
-
-    def warn_of_location(self, draft: UnsignedVersion) -> tuple[str, ...]:
-        """Return a warning if a picture or video to be shared may still reveal its GPS location."""
-        if draft.audience == PRIVATE or draft.keep_metadata or self._publisher.keep_metadata:
-            return ()
-        return (_LOCATION_WARNING,) if retains_location(draft.parsed) else ()
 
     async def build_publish_reply(
         self,

@@ -44,17 +44,26 @@ def test_a_pdf_is_found_by_its_text(friends: tuple[InsideNode, InsideNode], tmp_
     assert anna.titles("separation of boundary layers") == ["Why golf balls fly"]
 
 
-def test_an_import_counts_the_pictures_that_may_say_where_they_were_taken(
-    friends: tuple[InsideNode, InsideNode], tmp_path: Path
+@pytest.mark.parametrize("entrance", ["publish", "import", "move"])
+def test_a_picture_that_cannot_be_cleaned_needs_a_yes(
+    friends: tuple[InsideNode, InsideNode], tmp_path: Path, entrance: str
 ) -> None:
-    anna, _ = friends
-    for name in ("one.raf", "two.raf"):
-        (tmp_path / name).write_bytes(b"FUJIFILMCCD-RAW 0201" + name.encode() + bytes(range(256)))
-    (tmp_path / "pond.jpg").write_bytes(photo("JPEG"))
-    told = "2 pictures may still name the place"
-    assert anna.run("import", str(tmp_path), "--to", "public", "--dry-run").stderr.count(told) == 1
-    assert anna.run("import", str(tmp_path), "--to", "public").stderr.count(told) == 1
-    assert told not in anna.run("import", str(tmp_path)).stderr
+    anna, ben = friends
+    path = tmp_path / f"{entrance}.raf"
+    path.write_bytes(b"FUJIFILMCCD-RAW 0201" + entrance.encode() + bytes(range(256)))
+    (tmp_path / "walk.md").write_text(f"# Walk\n\n![]({path.name})\n")
+    what = [str(path)]
+    if entrance == "import":
+        what.append(str(tmp_path / "walk.md"))
+    elif entrance == "move":
+        what = [anna.pkn("publish", str(path), "--to", "private")["item"]]
+    command = (entrance, *what, "--to", "trusted", "--yes")
+    assert "may include a location" in " ".join(anna.run(*command).stderr.split())
+    settle()
+    assert not any(item["title"].startswith(entrance) for item in ben.pkn("list")["items"])
+    anna.pkn(*command, "--allow-secrets" if entrance == "move" else "--keep-metadata")
+    settle()
+    assert any(item["title"].startswith(entrance) for item in ben.pkn("list")["items"])
 
 
 def test_a_pdf_that_nobody_can_read_is_published_as_it_is(

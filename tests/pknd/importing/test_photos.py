@@ -122,16 +122,10 @@ async def test_photos_that_came_back_from_friends_are_known_by_their_files(tmp_p
 
 
 @pytest.mark.slow
-async def test_formats_that_cannot_be_cleaned_are_counted(tmp_path: Path) -> None:
+async def test_formats_that_cannot_be_cleaned_stay_private(tmp_path: Path) -> None:
     raw = b"FUJIFILMCCD-RAW 0201" + bytes(range(256))
     folder = write(tmp_path / "photos", {"one.raf": raw, "two.raf": raw + b"2", **FILES})
     anna = Inside("Anna", tmp_path)
     async with anna.running():
-        assert (await imported(anna, folder, dry_run=True))["with_place"] == 2
-        assert (await imported(anna, folder, audience="private"))["with_place"] == 0
-        assert (await imported(anna, folder, audience="public", widen=True))["with_place"] == 2
-        assert (await imported(anna, folder))["with_place"] == 0
-        (folder / "one.raf").write_bytes(raw + b"3")
-        request = PublishRequest(path=str(folder / "one.raf"), audience="public")
-        published = await anna.daemon.items.service.publish(request)
-        assert any("where it was taken" in warning for warning in published.warnings)
+        summary = await imported(anna, folder, audience="public")
+        assert (summary["with_place"], summary["by_audience"]) == (0, {"public": len(FILES), "private": 2})

@@ -17,7 +17,7 @@ from pknd.formats.hidden_content import SEARCHED_KINDS
 from pknd.importing.job import ImportJob
 from pknd.importing.limits import AtMost, Cause, Limit, NoNewReaders, Wait, keep_as_shared
 from pknd.importing.scan import ImportScan, ScannedFile
-from pknd.items.contents.findings import Concern, Finding, consent_token, describe_findings
+from pknd.items.contents.findings import UNCLEANED, Concern, Finding, consent_token, describe_findings
 from pknd.items.contents.stored_findings import agreed_keys
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -199,6 +199,8 @@ class ContentCheck:
     def _select_unshown(self, findings: Sequence[Finding], *, is_attachment: bool = False) -> list[Finding]:
         """Select the findings that need the extra yes. Known forms of credentials have their own rule."""
         spared = (Concern.CREDENTIAL, Concern.OPAQUE) if is_attachment else (Concern.CREDENTIAL,)
+        if self._job.request.keep_metadata or self._job.publisher.keep_metadata:
+            findings = [finding for finding in findings if finding != UNCLEANED]
         return [finding for finding in findings if finding.concern not in spared]
 
     def _find_new(self, db: sqlite3.Connection, scanned: ScannedFile) -> Sequence[Finding]:

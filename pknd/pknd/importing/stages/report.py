@@ -39,6 +39,7 @@ from pknd.importing.stages.decide import Action, ImportPlan
 from pknd.importing.stages.read import ReadFiles
 from pknd.importing.structure.relinking import dead_link_notes
 from pknd.importing.unchosen import explain_private_files, find_unchosen_paths
+from pknd.items.contents.findings import UNCLEANED
 from pknd.items.sources.erased_words import ERASED_NOTICE
 from pknd.items.sources.planning import FilePlan
 from pknd.items.versions.editors import lets_readers_edit
@@ -266,7 +267,10 @@ def _with_one_unshown_warning(
 
 def _count_shared_geotagged_files(scan: ImportScan, plans: Mapping[int, FilePlan]) -> int:
     """Count the shared pictures and videos that may reveal where they were taken."""
-    return sum(scan.files[number].has_location and plan.audience != PRIVATE for number, plan in plans.items())
+    return sum(
+        UNCLEANED in scan.files[number].findings and plan.audience != PRIVATE
+        for number, plan in plans.items()
+    )
 
 
 def _describe_planned_files(plans: Mapping[int, FilePlan], people: PeopleView) -> tuple[PlannedFile, ...]:

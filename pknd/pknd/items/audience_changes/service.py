@@ -381,7 +381,6 @@ class AudienceChanger:
             if replaced.page is not None:
                 # The publisher checks the page and each of its files.
                 draft = with_mail_files(draft, replaced.page).with_origin(ContentOrigin.TYPED)
-            notes.extend(f"{draft.parsed.title!r}: {note}" for note in self._items.warn_of_location(draft))
             records.append(signed_draft := publisher.sign_file(draft))
             return signed_draft.record
 

@@ -59,6 +59,8 @@ UNCOVERED_PICTURES = Finding(
     Concern.HIDDEN, "uncovered-pictures", HiddenContent.COVERED_PICTURES, HiddenContent.COVERED_PICTURES
 )
 """A converted page that lacks its document's shapes. Each change may uncover more, and needs a yes."""
+UNCLEANED = Finding(Concern.HIDDEN, "uncleaned", HiddenContent.UNCLEANED, HiddenContent.UNCLEANED)
+"""A picture or video that cannot be cleaned. It does not count if the user wants to keep metadata."""
 
 
 def findings_of_file(parsed: ParsedContent) -> tuple[Finding, ...]:

@@ -14,17 +14,19 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Comment, Item, Payload, Share, Tagging
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.search.believed import document_of
+from pkn_protocol.search.believed import document_of, is_text
 from pknd.formats.capture.fields.audience import PRIVATE, GuessedLine
 from pknd.formats.capture.files.reading import capture_stored
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.formats.capture.traces.removal import may_reveal_location
 from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.reader import MediaReader
 from pknd.items.contents.findings import (
     UNCHECKED,
+    UNCLEANED,
     Concern,
     Finding,
     distinct,
@@ -38,7 +40,7 @@ from pknd.items.contents.hidden_comments import strip_hidden_comments
 from pknd.items.contents.media_texts import add_media_metadata
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.contents.reading import payload_reader, read_payload
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
@@ -58,9 +60,11 @@ def findings_of_version(
     name = item.name or ""
     fields = ParsedContent(Kind.FILE, item.title, "", name=name, tags=item.tags, url=item.url)
     payload = item.payload
-    if payload is None or (
-        payload.type.startswith(("image/", "audio/", "video/")) and "svg" not in payload.type
-    ):
+    if payload is None:
+        return findings_of_content(fields)
+    if _is_uncleaned(db, files, payload):
+        return [*findings_of_content(fields), UNCLEANED]
+    if payload.type.startswith(("image/", "audio/", "video/")) and "svg" not in payload.type:
         return findings_of_content(fields)
     data = _read_data(db, files, payload)
     if data is None:
@@ -141,6 +145,13 @@ def agreed_lines(db: sqlite3.Connection, files: BlockFiles, item: Cid | None) ->
             content = capture_stored(body.name or "note.txt", payload.type, data)
         lines.update(content.guess.lines if content.guess else ())
     return frozenset(lines)
+
+
+def _is_uncleaned(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> bool:
+    try:
+        return not is_text(payload) and may_reveal_location(payload_reader(db, files, payload), payload.size)
+    except LookupError, BadManifest, BadChunk, OriginalChanged, OSError:
+        return False  # A content that cannot be read cannot be copied either.
 
 
 def _read_data(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> bytes | None:

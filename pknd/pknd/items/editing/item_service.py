@@ -10,7 +10,6 @@ from pkn_protocol.records.model import Record
 from pknd.items.contents.reader import ContentReader
 from pknd.items.editing.attaching import AttachmentService
 from pknd.items.publishing.origins import ContentOrigin
-from pknd.items.publishing.version_drafts import UnsignedVersion
 
 
 class ItemService(Protocol):
@@ -35,4 +34,3 @@ class ItemService(Protocol):
         *,
         unchanged: bool = False,
     ) -> Published: ...
-    def warn_of_location(self, draft: UnsignedVersion) -> tuple[str, ...]: ...

@@ -101,7 +101,7 @@ class Publisher:
         self._announce_stored_records = announce  # called with records once they are on disk
         self.check_free_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
-        self.sharing = SharingCheck(env, media, lambda: people.view)
+        self.sharing = SharingCheck(env, media, lambda: people.view, lambda: self.keep_metadata)
         # Weak, so that the files of a refused text are forgotten.
         self._deferred_files = WeakValueDictionary[Cid, _DeferredFile]()
 
@@ -347,7 +347,7 @@ class Publisher:
         if gives_new_words([version.draft for version in versions], drafts):
             check_readers_are_agreed()
         for draft in filter(has_own_words, drafts):
-            await asyncio.to_thread(self.sharing.check_remark, draft, keeps_metadata=self.keep_metadata)
+            await asyncio.to_thread(self.sharing.check_remark, draft)
         drafts = list(map(_with_mail_writer, drafts))
         linked_ids = _linked_ids(versions) if self._deferred_files else ()
         versions += self._deferred_files_among(linked_ids)

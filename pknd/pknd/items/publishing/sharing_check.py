@@ -18,6 +18,7 @@ from pknd.formats.capture.parsed_content import ParsedContent, fingerprint_of
 from pknd.formats.hidden_content import describe_asides
 from pknd.formats.media.reader import MediaReader
 from pknd.items.contents.findings import (
+    UNCLEANED,
     Concern,
     Finding,
     consent_token,
@@ -29,6 +30,7 @@ from pknd.items.contents.findings import (
     findings_of_lines,
     findings_of_text,
 )
+from pknd.items.contents.payloads import retains_location
 from pknd.items.contents.saved_files import SavedFilesCache
 from pknd.items.contents.stored_findings import (
     agreed_keys,
@@ -77,7 +79,14 @@ def gives_new_words(versions: Iterable[UnsignedVersion], others: Iterable[Unsign
 class SharingCheck:
     """Check of content against the request's consent. Its methods block, and raise `ConsentMissing`."""
 
-    def __init__(self, env: Environment, reader: MediaReader, people: Callable[[], PeopleView]) -> None:
+    def __init__(
+        self,
+        env: Environment,
+        reader: MediaReader,
+        people: Callable[[], PeopleView],
+        keeps_metadata: Callable[[], bool],
+    ) -> None:
+        self._keeps_metadata = keeps_metadata
         self._env = env
         self._people = people
         self._make_outgoing = partial(Outgoing, env.store, SavedFilesCache())
@@ -145,10 +154,12 @@ class SharingCheck:
         if path is None and draft.link_base_path is not None:
             # An edit that attaches pictures has turned its file into a text.
             findings = distinct([*findings, *find_unrendered(content.text or "", content.syntax)])
+        if not (draft.keep_metadata or self._keeps_metadata()) and retains_location(content):
+            findings.append(UNCLEANED)
         earlier = [*draft.replaces, *([draft.base.id] if draft.base and draft.item else [])]
         return self.select_new(findings, draft.item, earlier)
 
-    def check_remark(self, draft: UnsignedRecord, *, keeps_metadata: bool) -> None:
+    def check_remark(self, draft: UnsignedRecord) -> None:
         """Check a comment, tags or a share's note. A comment may quote what its page holds."""
         body = draft.body
         audience = draft.audience or PUBLIC
@@ -158,7 +169,9 @@ class SharingCheck:
         added_lines = [line[1:] for line in patch.diff.split("\n") if line.startswith("+")] if patch else []
         all_words = "\n".join([words, *added_lines])
         self._apply_rules(
-            self._make_outgoing(self._people(), audience, all_words, item, keeps_metadata=keeps_metadata)
+            self._make_outgoing(
+                self._people(), audience, all_words, item, keeps_metadata=self._keeps_metadata()
+            )
         )
         if audience != PRIVATE and not current_consent().covers_all:
             findings = self.select_new(findings_of_text(words), item, draft.replaces)
@@ -171,7 +184,8 @@ class SharingCheck:
 
     def find_in_version(self, version: StoredRecord) -> list[Finding]:
         store = self._env.store
-        return store.read_blocking(lambda db: findings_of_version(db, store.files, self._reader, version))
+        findings = store.read_blocking(lambda db: findings_of_version(db, store.files, self._reader, version))
+        return [finding for finding in findings if finding != UNCLEANED or not self._keeps_metadata()]
 
     def describe_stored_asides(self, versions: Iterable[StoredRecord]) -> tuple[str, ...]:
         """Say in one line which stored documents have speaker's notes or comments, if any has."""

@@ -116,7 +116,11 @@ def png_changes(read: ReadAt, size: int) -> list[Change]:
     changes: list[Change] = []
     offset = len(PNG_SIGNATURE)
     if read(offset + 4, 4) != b"IHDR":
-        raise BadFormat
+        # Apple's variant begins with another chunk.
+        head = read(0, _MAX_SEGMENT_BYTES)
+        if any(kind in head for kind in _PNG_METADATA_CHUNKS):
+            raise BadFormat
+        return []
     while offset < size:
         head = read(offset, 8)
         kind = head[4:]

@@ -1,12 +1,14 @@
 """Reading of an item's content from disk, chunk by chunk. Sealed chunks are decrypted."""
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import lru_cache
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import (
+    BLOCK_BYTES,
     SEALED_CHUNK_BYTES,
     BadChunk,
     BadManifest,
@@ -89,6 +91,25 @@ def read_payload(db: sqlite3.Connection, files: BlockFiles, payload: Payload) ->
         read_chunk(db, files, payload, number, cid)
         for number, cid in enumerate(list_chunk_cids(db, payload, files))
     )
+
+
+def payload_reader(
+    db: sqlite3.Connection, files: BlockFiles, payload: Payload
+) -> Callable[[int, int], bytes]:
+    """Make a `read(offset, count)` function for a payload of any size. Both raise as `read_payload` does."""
+    cids = list_chunk_cids(db, payload, files)
+    chunk_bytes = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
+
+    @lru_cache(maxsize=2)
+    def chunk(number: int) -> bytes:
+        return read_chunk(db, files, payload, number, cids[number])
+
+    def read(offset: int, count: int) -> bytes:
+        end = min(offset + count, payload.size)
+        starts = range(offset - offset % chunk_bytes, end, chunk_bytes)
+        return b"".join(chunk(start // chunk_bytes)[max(offset - start, 0) : end - start] for start in starts)
+
+    return read
 
 
 def read_text(db: sqlite3.Connection, files: BlockFiles, version: Record, *, max_bytes: int) -> str | None:
