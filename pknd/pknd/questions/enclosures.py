@@ -30,6 +30,7 @@ from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.traces.removal import strip_camera_metadata
 from pknd.items.contents.findings import find_unrendered, findings_of_text
+from pknd.items.contents.inline_photos import SVG, strip_inline_metadata
 from pknd.items.contents.reader import ContentReader
 from pknd.items.links.targets import item_id_in_link
 from pknd.items.publishing.attachments import plan_attachments
@@ -102,6 +103,9 @@ class Enclosures:
         await self._contents.require(version, FETCH_TIMEOUT_SECONDS)
         content = await self._contents.payload(exact_ref(version.record), timeout_s=FETCH_TIMEOUT_SECONDS)
         data = b"".join([chunk async for chunk in content.chunks])
+        if content.media_type == SVG:
+            text = await asyncio.to_thread(strip_inline_metadata, data.decode("latin-1"), SVG)
+            return SVG, text.encode("latin-1")
         return content.media_type, await asyncio.to_thread(strip_camera_metadata, data)
 
     async def read_received_text(self, note: Cid, writer: AuthorId) -> str | None:

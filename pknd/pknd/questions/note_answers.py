@@ -34,6 +34,7 @@ from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.capture.traces.removal import is_cleanable
 from pknd.formats.media.pages.mails import mail_as_section
 from pknd.formats.media.reader import MediaReader
+from pknd.items.contents.inline_photos import SVG
 from pknd.items.contents.payloads import retains_location
 from pknd.items.editing.copies import load_mail
 from pknd.items.links.mentions import without_petnames
@@ -351,13 +352,13 @@ class NoteAnswers:
         except DomainError as error:
             return error.message
         if await asyncio.to_thread(retains_location, ParsedContent(Kind.FILE, "", media_type, data=data)):
-            return "it tells where it was taken, and pkn cannot remove that"
+            return "it may tell where it was taken, and pkn cannot remove that"
         return EnclosedPicture(
             cid_text(file.id),
             cid_text(file.item_id),
             body_of(file).title,
             sizes[picture.rowid],
-            is_cleanable(data),
+            media_type == SVG or is_cleanable(data),
         )
 
 

@@ -31,10 +31,7 @@ class EnclosedPicture:
     title: str
     size: int
     is_cleaned: bool = False
-    """Whether the sent copy is stripped of camera data.
-
-    Formats such as SVG and GIF are copied unchanged.
-    """
+    """Whether the sent copy is stripped of camera data."""
 
     @property
     def fate_in_words(self) -> str:

@@ -66,6 +66,21 @@ def test_a_picture_that_cannot_be_cleaned_needs_a_yes(
     assert any(item["title"].startswith(entrance) for item in ben.pkn("list")["items"])
 
 
+def test_a_drawing_that_gets_readers_keeps_its_path_only_for_its_author(
+    friends: tuple[InsideNode, InsideNode], tmp_path: Path
+) -> None:
+    anna, ben = friends
+    drawing = '<svg sodipodi:docname="/home/zoe/a.svg"><text>Pond</text></svg>'
+    (tmp_path / "pond.svg").write_text(drawing)
+    private = anna.pkn("publish", str(tmp_path / "pond.svg"), "--to", "private")["item"]
+    shared = anna.pkn("move", private, "--to", "trusted", "--yes")["item"]
+    settle()
+    for reader, name in ((anna, "own.svg"), (ben, "got.svg")):
+        reader.pkn("get", shared, "-o", str(tmp_path / name))
+    assert (tmp_path / "own.svg").read_text() == drawing
+    assert (tmp_path / "got.svg").read_text().split() == ["<svg", "><text>Pond</text></svg>"]
+
+
 def test_a_pdf_that_nobody_can_read_is_published_as_it_is(
     friends: tuple[InsideNode, InsideNode], tmp_path: Path
 ) -> None:

@@ -122,6 +122,23 @@ async def test_photos_that_came_back_from_friends_are_known_by_their_files(tmp_p
 
 
 @pytest.mark.slow
+async def test_a_drawing_loses_its_author_and_paths(tmp_path: Path) -> None:
+    drawing = """<svg sodipodi:docname="/home/zoe/a.svg"><metadata><rdf:RDF><dc:creator>Zoë</dc:creator>
+</rdf:RDF></metadata><text>Pond</text></svg>"""
+    folder = write(tmp_path / "drawings", {"pond.svg": drawing})
+    anna = Inside("Anna", tmp_path)
+    async with anna.running():
+        await imported(anna, folder, audience="public")
+        [title] = await items(anna)
+        assert (
+            await content(anna, title)
+        ).split() == b"<svg ><metadata> </metadata><text>Pond</text></svg>".split()
+        await anna.env.store.write(lambda db: db.execute("DELETE FROM source"))
+        await anna.env.store.write(lambda db: begin_recovery(db, anna.env.now()))
+        assert (await imported(anna, folder))["unchanged"] == 1
+
+
+@pytest.mark.slow
 async def test_formats_that_cannot_be_cleaned_stay_private(tmp_path: Path) -> None:
     raw = b"FUJIFILMCCD-RAW 0201" + bytes(range(256))
     folder = write(tmp_path / "photos", {"one.raf": raw, "two.raf": raw + b"2", **FILES})

@@ -1,4 +1,4 @@
-"""Removal of camera metadata from the photos that a text holds in `data:` addresses."""
+"""Removal of camera metadata from the photos that a text holds in `data:` addresses, and of an SVG's own."""
 
 import binascii
 import re
@@ -15,6 +15,12 @@ from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.pictures import PNG_SIGNATURE
 from pknd.formats.capture.traces.removal import may_reveal_location, strip_camera_metadata
 
+SVG = "image/svg+xml"
+_SVG_PART = lazy_pattern(
+    r"<(?P<element>rdf:RDF|x:xmpmeta)\b(?:[^<]++|<(?!/?(?P=element)\b))*+</(?P=element)\s*+>"
+    r"""|\b(?:sodipodi:(?:docname|docbase|absref)|inkscape:export-filename)=(?:"[^"<]*+"|'[^'<]*+')"""
+)
+"""The author, and the paths that Inkscape notes. `<metadata>` itself may hold an editor's scene."""
 _MARK = ";base64,"
 _GAP = r"[\s=]|&#(?:1[03]|x[AaDd]);|\\[nr]|%0[AaDd]"
 """The padding, and the line ends that XML, JSON and URLs escape. Inkscape writes `&#10;`."""
@@ -35,11 +41,13 @@ def may_have_inline_files(parsed: ParsedContent) -> bool:
     if parsed.media_type == NOTEBOOK:
         # Its searched text lacks the addresses.
         return parsed.path is not None or _MARK.encode() in (parsed.data or b"")
-    return _MARK in (parsed.text or "")
+    return parsed.media_type == SVG or _MARK in (parsed.text or "")
 
 
-def strip_inline_metadata(text: str) -> str:
+def strip_inline_metadata(text: str, media_type: str = "") -> str:
     """Clean each photo of a text. All lengths stay, so the positions of hidden comments still hold."""
+    if media_type == SVG:
+        text = _blank_svg_metadata(text)
     if _MARK not in text:
         return text
     return _ADDRESS.sub(lambda address: address["head"] + _clean(address["file"]), text)
@@ -68,13 +76,13 @@ def without_inline_metadata(parsed: ParsedContent) -> ParsedContent:
     if not may_have_inline_files(parsed) or parsed.size > MAX_NOTE_BYTES:
         return parsed
     data = _read_data(parsed)
-    cleaned_data = strip_inline_metadata(data.decode("latin-1")).encode("latin-1")
+    cleaned_data = strip_inline_metadata(data.decode("latin-1"), parsed.media_type).encode("latin-1")
     if cleaned_data == data:
         return parsed
     return replace(
         parsed,
-        text=parsed.text and strip_inline_metadata(parsed.text),
-        excerpt=parsed.excerpt and strip_inline_metadata(parsed.excerpt),
+        text=parsed.text and strip_inline_metadata(parsed.text, parsed.media_type),
+        excerpt=parsed.excerpt and strip_inline_metadata(parsed.excerpt, parsed.media_type),
         data=cleaned_data,
         path=None,
         is_temporary=False,
@@ -82,14 +90,19 @@ def without_inline_metadata(parsed: ParsedContent) -> ParsedContent:
 
 
 def find_inline_originals(parsed: ParsedContent) -> list[RemovedPart]:
-    """List the photos that `without_inline_metadata` changes, as they were. Blocking. Raises CaptureError."""
+    """List the parts that `without_inline_metadata` changes, as they were. Blocking. Raises CaptureError."""
     if not may_have_inline_files(parsed) or parsed.size > MAX_NOTE_BYTES:
         return []
-    return [
-        RemovedPart(*address.span("file"), address["file"].encode("latin-1"))
-        for address in _ADDRESS.finditer(_read_data(parsed).decode("latin-1"))
-        if _clean(address["file"]) != address["file"]
+    text = _read_data(parsed).decode("latin-1")
+    spans = []
+    rest = text
+    if parsed.media_type == SVG:
+        spans = [part.span() for part in _SVG_PART.finditer(text)]
+        rest = _blank_svg_metadata(text)
+    spans += [
+        photo.span("file") for photo in _ADDRESS.finditer(rest) if _clean(photo["file"]) != photo["file"]
     ]
+    return [RemovedPart(begin, end, text[begin:end].encode("latin-1")) for begin, end in sorted(spans)]
 
 
 def relocate_inline_originals(parts: Sequence[RemovedPart], parsed: ParsedContent) -> list[RemovedPart]:
@@ -102,6 +115,10 @@ def relocate_inline_originals(parts: Sequence[RemovedPart], parsed: ParsedConten
         for address in _ADDRESS.finditer(_read_data(parsed).decode("latin-1"))
         if address["file"] in originals
     ]
+
+
+def _blank_svg_metadata(text: str) -> str:
+    return _SVG_PART.sub(lambda part: " " * len(part[0]), text)
 
 
 def _read_data(parsed: ParsedContent) -> bytes:

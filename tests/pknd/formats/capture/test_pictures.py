@@ -66,6 +66,29 @@ def test_city_and_street_are_blanked_in_a_tiff() -> None:
     assert Image.open(BytesIO(clean)).tobytes() == Image.open(written).tobytes()
 
 
+@pytest.mark.parametrize("is_dng", [True, False])
+def test_a_raw_picture_loses_owner_and_serial_or_counts_as_uncleaned(is_dng: bool) -> None:
+    fields = {0x013B: "Zoe", 0x8769: {0xA431: "serial-4471", 0x927C: b"maker's note"}}
+    if is_dng:
+        fields[0xC612] = b"\1\4\0\0"
+    written = BytesIO()
+    Image.new("L", (64, 40), 7).save(written, "TIFF", tiffinfo=fields)
+    data = written.getvalue()
+    clean = strip_camera_metadata(data)
+    assert all(word in data and word not in clean for word in (b"Zoe", b"serial-4471"))
+    assert (b"maker's note" in clean) is may_reveal_location(reader_of(data), len(data)) is not is_dng
+    assert Image.open(BytesIO(clean)).tobytes() == Image.open(written).tobytes()
+
+
+def test_a_gif_loses_comment_and_xmp_and_still_loops() -> None:
+    first, second = (Image.effect_noise((64, 40), noise) for noise in (20, 80))
+    plain, commented = BytesIO(), BytesIO()
+    first.save(plain, "GIF", save_all=True, append_images=[second], loop=0)
+    first.save(commented, "GIF", save_all=True, append_images=[second], loop=0, comment="by Zoe")
+    xmp = b"!\xff\x0bXMP DataXMP<x>Rostock</x>\1" + bytes(range(255, -1, -1)) + b"\0"
+    assert strip_camera_metadata(commented.getvalue()[:-1] + xmp + b";") == plain.getvalue()
+
+
 def test_the_preview_in_a_raw_picture_loses_its_metadata() -> None:
     fields = TiffImagePlugin.ImageFileDirectory_v2()
     preview = photo("JPEG", turned=SIDEWAYS)

@@ -1,4 +1,4 @@
-"""Removal of metadata from JPEG, PNG and WebP pictures.
+"""Removal of metadata from JPEG, PNG, WebP and GIF pictures.
 
 The picture is not re-encoded and keeps its colours. JPEG and PNG also keep their orientation. From a damaged
 file, only the parts that an image decoder would read are kept.
@@ -13,6 +13,7 @@ from pknd.formats.capture.traces.changes import BadFormat, Change, ReadAt
 
 JPEG_SIGNATURE = b"\xff\xd8\xff"
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
+GIF_SIGNATURES = (b"GIF87a", b"GIF89a")
 _EXIF_PREFIX = b"Exif\0\0"
 _NEEDED_APP_SEGMENTS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
 """JPEG application segments that are kept because they are needed to display the picture.
@@ -32,6 +33,8 @@ _WEBP_IMAGE_CHUNKS = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"A
 _WEBP_METADATA_FLAGS = {b"EXIF": 0x08, b"XMP ": 0x04}
 """WebP chunk types that hold metadata, each with its flag bit in the `VP8X` header."""
 _ORIENTATION_TAG = 0x0112
+_GIF_METADATA = re.compile(rb"!\xfe|!\xff(?!\x0b(?:NETSCAPE|ANIMEXTS|ICCRGBG1))")
+"""Pattern for a GIF's comment, or a program's block other than those for looping and colours."""
 
 
 def jpeg_changes(read: ReadAt, size: int) -> list[Change]:
@@ -146,6 +149,26 @@ def png_changes(read: ReadAt, size: int) -> list[Change]:
 def _png_orientation_chunk(orientation: int) -> bytes:
     body = b"eXIf" + _jpeg_orientation_segment(orientation)[4 + len(_EXIF_PREFIX) :]
     return struct.pack(">I", len(body) - 4) + body + struct.pack(">I", zlib.crc32(body))
+
+
+def gif_changes(read: ReadAt, size: int) -> list[Change]:
+    """List the changes that remove a GIF's comments and XMP."""
+    changes: list[Change] = []
+    offset = 13 + _gif_palette_bytes(read(10, 1))
+    while (head := read(offset, 11)).startswith((b"!", b",")):
+        end = offset + (2 if head.startswith(b"!") else 11 + _gif_palette_bytes(head[9:10]))
+        while length := int.from_bytes(read(end, 1)):
+            end += 1 + length
+        end = min(end + 1, size)
+        if _GIF_METADATA.match(head):
+            changes.append(Change(offset, end))
+        offset = end
+    return changes
+
+
+def _gif_palette_bytes(flag_byte: bytes) -> int:
+    flags = int.from_bytes(flag_byte)
+    return 6 << (flags & 7) if flags & 0x80 else 0
 
 
 def is_webp(head: bytes) -> bool:

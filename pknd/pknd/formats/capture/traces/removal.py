@@ -6,8 +6,10 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.traces.boxes import box_changes, is_box_format
 from pknd.formats.capture.traces.changes import BadFormat, Piece, ReadAt, join_pieces, pieces_of, reader_of
 from pknd.formats.capture.traces.pictures import (
+    GIF_SIGNATURES,
     JPEG_SIGNATURE,
     PNG_SIGNATURE,
+    gif_changes,
     is_webp,
     jpeg_changes,
     png_changes,
@@ -40,10 +42,13 @@ def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
             changes = png_changes(read, size)
         elif is_webp(head):
             changes = webp_changes(read, size)
+        elif head.startswith(GIF_SIGNATURES):
+            changes = gif_changes(read, size)
         elif is_box_format(head):
             changes = box_changes(read, size)
         elif is_tiff(head):
-            changes = tiff_changes(read)
+            changes, is_complete = tiff_changes(read)
+            return CleaningPlan(pieces_of(changes, size), is_complete)
         else:
             return CleaningPlan(is_location_free=not head.startswith(_CAMERA_RAW_SIGNATURES))
         return CleaningPlan(pieces_of(changes, size))
@@ -52,10 +57,10 @@ def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
 
 
 def is_cleanable(data: bytes) -> bool:
-    """Tell whether pkn can remove camera metadata from a file of this format. For SVG and GIF it cannot."""
+    """Tell whether pkn can remove camera metadata from a file of this format."""
     head = data[:_HEAD_BYTES]
     return (
-        head.startswith((JPEG_SIGNATURE, PNG_SIGNATURE))
+        head.startswith((JPEG_SIGNATURE, PNG_SIGNATURE, *GIF_SIGNATURES))
         or is_webp(head)
         or is_box_format(head)
         or is_tiff(head)
@@ -64,10 +69,10 @@ def is_cleanable(data: bytes) -> bool:
 
 def may_reveal_location(read: ReadAt, size: int) -> bool:
     """Tell whether a picture or video may still contain a GPS location after cleaning."""
-    # Every JPEG can be cleaned, and planning that would read the whole file.
-    return (
-        not read(0, _HEAD_BYTES).startswith(JPEG_SIGNATURE) and not plan_cleaning(read, size).is_location_free
-    )
+    # Every JPEG and GIF can be cleaned, and planning that would read the whole file.
+    if read(0, _HEAD_BYTES).startswith((JPEG_SIGNATURE, *GIF_SIGNATURES)):
+        return False
+    return not plan_cleaning(read, size).is_location_free
 
 
 def has_camera_metadata(read: ReadAt, size: int) -> bool:

@@ -1,4 +1,4 @@
-"""Removal of the GPS location from TIFF pictures and TIFF-based raw camera formats."""
+"""Removal of location, owner and serial numbers from TIFF pictures and TIFF-based raw camera formats."""
 
 import struct
 from collections.abc import Iterator
@@ -16,11 +16,22 @@ _METADATA_TAGS = frozenset({0x02BC, 0x83BB, 0x8649, 0xC68C})
 Three of them hold XMP, IPTC and Photoshop data, which may name a street. The fourth holds the original raw
 file that a DNG may embed.
 """
+_OWNER_TAGS = frozenset({0x010D, 0x013B, 0x013C, 0x8298, 0x9C9D, 0xA430, 0xA437, 0xA438, 0xC68B})
+"""Tags that name the artist, the holder of the copyright, the camera's owner, the computer or the file."""
+_SERIAL_TAGS = frozenset({0xA420, 0xA431, 0xA435, 0xC62F, 0xFDE9})
+"""Tags with the number of the picture, the camera or the lens."""
+_MAKER_NOTE_TAGS = frozenset({0x927C, 0xC634})
+"""Tags in each maker's own format, with serial numbers and sometimes a town. Only a DNG opens without."""
+_EXIF_TAG = 0x8769
+_DNG_TAG = 0xC612
 _PREVIEW_TAG = 0x002E
 """Tag in which Panasonic's cameras put a whole JPEG, with Exif of its own."""
 _BYTES_BY_VALUE_TYPE = (0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8, 4)
-_MAX_TAG_TABLES = 16
+_MAX_TAG_TABLES = 1024
+"""A scanned document has a table for each page."""
 _MAX_ENTRIES = 4096
+_MAX_TOTAL_ENTRIES = 65_536
+_Entry = tuple[int, int, int, int, int]
 
 
 def is_tiff(head: bytes) -> bool:
@@ -32,24 +43,40 @@ def is_tiff(head: bytes) -> bool:
     )
 
 
-def tiff_changes(read: ReadAt) -> list[Change]:
-    """List the edits that erase the GPS location from a TIFF picture."""
+def tiff_changes(read: ReadAt) -> tuple[list[Change], bool]:
+    """List the edits that erase a TIFF picture's metadata, and tell whether they erase all of it."""
     # The camera's maker and model stay, since raw decoders need them.
     byte_order = _BYTE_ORDERS[read(0, 2)]
-    (offset,) = struct.unpack(f"{byte_order}I", read(4, 4))
-    changes: list[Change] = []
+    entries = _read_all_entries(read, byte_order)
+    tags = {tag for tag, *_ in entries}
+    erased_tags = _METADATA_TAGS | _OWNER_TAGS | _SERIAL_TAGS
+    if _DNG_TAG in tags:
+        erased_tags |= _MAKER_NOTE_TAGS
+    changes: set[Change] = set()  # Several entries may share one value.
+    for tag, kind, count, entry_offset, value in entries:
+        length = _value_length(kind, count)
+        if tag == _GPS_TAG:
+            changes.update(_plan_gps_erasure(read, byte_order, value))
+        elif tag in erased_tags and length:
+            begin = value if length > 4 else entry_offset + 8
+            changes.add(zero_fill(begin, begin + length))
+        elif tag == _PREVIEW_TAG and read(value, len(JPEG_SIGNATURE)) == JPEG_SIGNATURE:
+            changes.update(_plan_preview_metadata_erasure(read, value, value + length))
+    return list(changes), tags.isdisjoint(_MAKER_NOTE_TAGS - erased_tags)
+
+
+def _read_all_entries(read: ReadAt, byte_order: str) -> list[_Entry]:
+    """Read the chain of a file's tables, and their Exif tables."""
+    offsets = list(struct.unpack(f"{byte_order}I", read(4, 4)))
+    all_entries: list[_Entry] = []
     for _ in range(_MAX_TAG_TABLES):
-        if not offset:
-            return changes
-        entries, next_table_offset = _read_tag_table(read, byte_order, offset)
-        for tag, kind, count, _, value in entries:
-            if tag == _GPS_TAG:
-                changes += _plan_gps_erasure(read, byte_order, value)
-            elif (length := _value_length(kind, count)) > 4 and tag in _METADATA_TAGS:
-                changes.append(zero_fill(value, value + length))
-            elif tag == _PREVIEW_TAG and read(value, len(JPEG_SIGNATURE)) == JPEG_SIGNATURE:
-                changes += _plan_preview_metadata_erasure(read, value, value + length)
-        offset = next_table_offset
+        if len(all_entries) > _MAX_TOTAL_ENTRIES:
+            break
+        if not offsets:
+            return all_entries
+        entries, next_offset = _read_tag_table(read, byte_order, offsets.pop())
+        all_entries += entries
+        offsets += filter(None, [next_offset, *(value for tag, *_, value in entries if tag == _EXIF_TAG)])
     raise BadFormat
 
 
@@ -80,9 +107,7 @@ def _value_length(kind: int, count: int) -> int:
     return count * (_BYTES_BY_VALUE_TYPE[kind] if kind < len(_BYTES_BY_VALUE_TYPE) else 1)
 
 
-def _read_tag_table(
-    read: ReadAt, byte_order: str, offset: int
-) -> tuple[list[tuple[int, int, int, int, int]], int]:
+def _read_tag_table(read: ReadAt, byte_order: str, offset: int) -> tuple[list[_Entry], int]:
     """Read one table of tags from a TIFF file. Return its entries and the offset of the next table."""
     head = read(offset, 2)
     if len(head) < 2:
