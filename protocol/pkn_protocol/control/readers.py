@@ -33,6 +33,8 @@ class ReadersRequest:
 
     The new readers are members of the section who could not read the signatures and comments before.
     """
+    next_file: str | None = None
+    """Internal: the path of the item's file. A dry run checks the item as if that were published first."""
 
 
 @dataclass(frozen=True, slots=True)

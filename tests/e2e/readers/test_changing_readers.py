@@ -41,8 +41,9 @@ def test_each_note_keeps_the_copy_of_a_picture_that_its_readers_have(trio, tmp_p
 
 def test_one_more_name_moves_the_item_after_the_files_changes(trio, tmp_path):
     anna, ben, carla = trio
-    path = str(write(tmp_path, {"plan.md": "# Plan\n\nFriday, and a teapot for Carla.\n"}) / "plan.md")
-    anna.pkn("publish", path, "--to", "Ben")
+    text = "# Plan\n\nFriday, and a teapot for Carla.\nPassword: Tulpe-4471-Regen\n"
+    path = str(write(tmp_path, {"plan.md": text}) / "plan.md")
+    anna.pkn("publish", path, "--to", "Ben", "--allow-secrets")
     write(tmp_path, {"plan.md": "# Plan\n\nSunday.\n"})
     with pytest.raises(subprocess.CalledProcessError):
         on_terminal(anna, "publish", path, *TO_BOTH, typed="")
@@ -54,17 +55,18 @@ def test_one_more_name_moves_the_item_after_the_files_changes(trio, tmp_path):
     assert reads(carla, "sunday") and not carla.files_with(b"teapot")
 
 
-def test_a_no_about_a_password_says_who_has_the_new_version(trio, tmp_path):
+def test_a_no_about_a_password_sends_nothing_and_a_yes_counts_once(trio, tmp_path):
     anna, ben, carla = trio
     text = "# Guest wifi\n\nIn the hall.\nPassword: Tulpe-4471-Regen\n"
     path = str(write(tmp_path, {"wifi.md": text}) / "wifi.md")
     anna.pkn("publish", path, "--to", "Ben", "--allow-secrets")
-    write(tmp_path, {"wifi.md": f"{text}\nAlso in the garden.\n"})
-    for outcome in ("published for its earlier readers", "nothing was changed"):
-        screen = " ".join(on_terminal(anna, "publish", path, *TO_BOTH, typed="y\nn", check=False).split())
-        assert f"{outcome}, and nobody was added" in screen and "not published" not in screen
+    write(tmp_path, {"wifi.md": f"{text.replace('Guest', 'Our')}\nAlso in the garden.\n"})
+    assert "not published" in on_terminal(anna, "publish", path, *TO_BOTH, typed="y\nn", check=False)
     settle()
-    assert reads(ben, "garden") and not reads(carla, "wifi")
+    assert not reads(ben, "garden") and not reads(carla, "wifi")
+    assert on_terminal(anna, "publish", path, *TO_BOTH, typed="y\ny").count("anyway") == 1
+    settle()
+    assert reads(ben, "garden") and reads(carla, "garden")
 
 
 def test_a_new_password_is_asked_about_before_any_reader_gets_it(trio, tmp_path):

@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
@@ -69,6 +70,7 @@ from pknd.items.publishing.preconditions import retry_on_conflict, same_heads
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import excerpt_source_ids
 from pknd.items.publishing.version_drafts import UnsignedVersion
+from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.own_tags import with_earlier_tags
 from pknd.items.versions.shown_text import fetch_for_display
 from pknd.items.versions.successors import find_replaced_ids, warn_of_concurrent_versions
@@ -196,7 +198,9 @@ class AudienceChanger:
                 await self._items.build_publish_reply(plan.item.version.record, (), unchanged=True),
             )
         # A person is asked after the plan.
-        if not (request.dry_run and current_consent().can_ask):
+        if request.dry_run and request.next_file is not None:
+            await asyncio.to_thread(self._check_contents, plan, parsed, Path(request.next_file))
+        elif not (request.dry_run and current_consent().can_ask):
             await asyncio.to_thread(self._check_contents, plan, parsed)
         lines = await store.read(lambda db: tuple(describe_item_change(db, plan, people, now)))
         lines += await self._describe_asides([plan])
@@ -465,7 +469,9 @@ class AudienceChanger:
         # A second move of a mail finds its page by `was`.
         return draft.with_fields(was=draft.fields.was if plan.hands_over_file else (), handle=None)
 
-    def _check_contents(self, plan: AudienceChangePlan, parsed: ParsedContent) -> None:
+    def _check_contents(
+        self, plan: AudienceChangePlan, parsed: ParsedContent, next_file: Path | None = None
+    ) -> None:
         """Check the item and attachments that get more readers, before the first is copied. Blocking."""
         if current_consent().covers_all and not plan.guessed_lines:
             return
@@ -478,16 +484,21 @@ class AudienceChanger:
             earlier_tags = self._env.store.read_blocking(
                 partial(with_earlier_tags, item=replaced.id, me=self._publisher.people.me)
             )
-            findings = sharing.find_in_version(replaced.version) + findings_of_text(" ".join(earlier_tags))
+            findings = sharing.find_in_version(replaced.version)
             if replaced is plan.item:
                 # The text may be merged from several versions.
                 findings += findings_of_text(without_comments(parsed.text or "", parsed.syntax))
+                if next_file is not None:
+                    findings = sharing.foresee_findings(findings, canonical_path(next_file))
+            findings += findings_of_text(" ".join(earlier_tags))
+            if replaced is plan.item:
                 findings += self._find_in_annexes(plan)
                 findings = sharing.select_new(
                     distinct(findings), plan.base.record.item_id if plan.base else None
                 )
                 findings += findings_of_lines(plan.guessed_lines)
-            sharing.require_consent(repr(require_item_body(replaced.version).title), findings, plan.audience)
+            title = repr(require_item_body(replaced.version).title)
+            sharing.require_consent(title, findings, plan.audience, replaced.id)
 
     def _find_in_annexes(self, plan: AudienceChangePlan) -> list[Finding]:
         """List the findings in the signed texts and comments that come along with a page. Blocking."""

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Comment, Share
 from pkn_protocol.records.suggestions import unpack_patch
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.audience import describe_guess
-from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.parsed_content import ParsedContent, fingerprint_of
 from pknd.formats.hidden_content import describe_asides
 from pknd.formats.media.reader import MediaReader
@@ -30,6 +30,8 @@ from pknd.items.contents.findings import (
     findings_of_lines,
     findings_of_text,
 )
+from pknd.items.contents.hidden_comments import strip_hidden_comments
+from pknd.items.contents.media_texts import add_media_metadata
 from pknd.items.contents.payloads import retains_location
 from pknd.items.contents.saved_files import SavedFilesCache
 from pknd.items.contents.stored_findings import (
@@ -49,7 +51,8 @@ from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.sources.source_files import source_at
 
 _TEXT = "the text"
 _SECRET_ADVICE = "take that out, or replace most of an example with xxxx"  # noqa: S105
@@ -187,6 +190,18 @@ class SharingCheck:
         findings = store.read_blocking(lambda db: findings_of_version(db, store.files, self._reader, version))
         return [finding for finding in findings if finding != UNCLEANED or not self._keeps_metadata()]
 
+    def foresee_findings(self, findings: Iterable[Finding], path: Path) -> list[Finding]:
+        """Turn an item's findings into those that it will have when its file is published again."""
+        content, _ = strip_hidden_comments(add_media_metadata(capture_file(path), self._reader))
+        in_file = findings_of_content(content, path) + find_unrendered(content.text or "", content.syntax)
+        if not self._keeps_metadata() and retains_location(content):
+            in_file.append(UNCLEANED)
+        last_version = self._env.store.read_blocking(
+            lambda db: get_record(db, source.record) if (source := source_at(db, path)) else None
+        )
+        outdated = {finding.key for finding in self.find_in_version(last_version)} if last_version else ()
+        return in_file + [finding for finding in findings if finding.key not in outdated]
+
     def describe_stored_asides(self, versions: Iterable[StoredRecord]) -> tuple[str, ...]:
         """Say in one line which stored documents have speaker's notes or comments, if any has."""
         store = self._env.store
@@ -213,11 +228,13 @@ class SharingCheck:
         agreed = store.read_blocking(lambda db: agreed_keys(db, store.files, self._reader, item, earlier))
         return [finding for finding in findings if finding.key not in agreed]
 
-    def require_consent(self, subject: str, findings: Sequence[Finding], audience: str) -> None:
-        """Refuse findings that lack a yes."""
+    def require_consent(
+        self, subject: str, findings: Sequence[Finding], audience: str, item: Cid | None = None
+    ) -> None:
+        """Refuse findings that lack a yes. With `item`, the yes outlasts a change of the subject's name."""
         consent = current_consent()
         findings = [finding for finding in findings if _needs_consent(finding)]
-        token = consent_token(findings, f"{subject} {audience}")
+        token = consent_token(findings, f"{item.hex() if item else subject} {audience}")
         if not findings or audience == PRIVATE or token in consent.tokens:
             return
         quotes = [finding.words for finding in findings if finding.concern is Concern.GUESS]
