@@ -222,6 +222,17 @@ def test_what_cannot_be_cleaned_is_told() -> None:
     assert plan_cleaning(reader_of(b"text"), 4).is_location_free
 
 
+@pytest.mark.slow
+@pytest.mark.needs("ffmpeg")
+@pytest.mark.parametrize("tag", [f"location={LOCATION}", "title=Pond"])
+def test_a_converted_film_s_location_is_told(tmp_path: Path, tag: str) -> None:
+    film = tmp_path / "pond.mkv"
+    source = ["-f", "lavfi", "-i", "color=size=16x16:duration=0.1", "-c:v", "ffv1"]
+    subprocess.run(["ffmpeg", "-v", "error", *source, "-metadata", tag, film], check=True)
+    data = film.read_bytes()
+    assert may_reveal_location(reader_of(data), len(data)) is (LOCATION in tag)
+
+
 def test_pieces_are_read_as_one_file() -> None:
     data = os.urandom(50)
     assert (

@@ -275,7 +275,7 @@ async def test_poor_readings_get_a_second_attempt_and_the_rest_is_named(tmp_path
     (mirrored := ImageOps.mirror(letter("gate"))).save(tmp_path / "mirror.png")
     letter("shed").save(tmp_path / "shed.pdf", save_all=True, append_images=[mirrored], resolution=300)
     Image.radial_gradient("L").save(tmp_path / "photo.jpg")
-    (tmp_path / "phone.heic").write_bytes(b"\0\0\0\x18ftypheic" + bytes(range(99)))
+    (tmp_path / "phone.heic").write_bytes(b"\0\0\0\x18ftypheic" + bytes(99))
     files = list(tmp_path.glob("*.*"))
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
         items = {file.stem: await publish(anna, file, CIRCLE) for file in files}

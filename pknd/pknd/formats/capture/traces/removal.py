@@ -20,8 +20,10 @@ from pknd.formats.capture.traces.tiff import is_tiff, tiff_changes
 _HEAD_BYTES = 16
 _JPEG_METADATA_SEARCH_BYTES = 128 * 1024
 """Number of bytes at the start of a JPEG that are searched for metadata. A camera's metadata fits in them."""
-_CAMERA_RAW_SIGNATURES = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
-"""Signatures of raw camera formats that may have a GPS location and cannot be cleaned."""
+_UNCLEANABLE_SIGNATURES = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+", b"8BPS\0", b"\0\0\0\x0cjP  ")
+"""Formats that may have a GPS location: Fuji's and Sigma's raw files, BigTIFF, Photoshop and JPEG 2000."""
+_MATROSKA_SIGNATURE = b"\x1aE\xdf\xa3"
+_MATROSKA_TAG_SEARCH_BYTES = 1024 * 1024
 
 
 @value_class
@@ -49,8 +51,13 @@ def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
         elif is_tiff(head):
             changes, is_complete = tiff_changes(read)
             return CleaningPlan(pieces_of(changes, size), is_complete)
+        elif head.startswith(_MATROSKA_SIGNATURE):
+            # Converters copy a phone's location into the tags, at either end of an MKV or WebM.
+            offsets = (0, max(size - _MATROSKA_TAG_SEARCH_BYTES, 0))
+            has_location = any(b"LOCATION" in read(offset, _MATROSKA_TAG_SEARCH_BYTES) for offset in offsets)
+            return CleaningPlan(is_location_free=not has_location)
         else:
-            return CleaningPlan(is_location_free=not head.startswith(_CAMERA_RAW_SIGNATURES))
+            return CleaningPlan(is_location_free=not head.startswith(_UNCLEANABLE_SIGNATURES))
         return CleaningPlan(pieces_of(changes, size))
     except BadFormat, struct.error, LookupError:
         return CleaningPlan(is_location_free=False)
