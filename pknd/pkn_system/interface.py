@@ -153,7 +153,7 @@ class Privacy(ABC):
     def close_to_sandbox(self, folder: Path) -> None:
         """Keep the user's sandboxed processes out of a folder.
 
-        This is needed only on systems where a sandboxed process can open files.
+        On Linux this holds for the programs that this process starts by `start_read_only`.
         """
 
     @abstractmethod
@@ -206,7 +206,7 @@ class Processes(ABC):
     ) -> Popen[bytes]:
         """Start a detached process that can change no file and open no socket.
 
-        Only if `can_start_read_only` is true.
+        It gets only the variables that converters need. Only if `can_start_read_only` is true.
         """
         raise NotImplementedError
 
@@ -360,6 +360,13 @@ class Network(ABC):
             FileNotFoundError: there is no file at `path`, so no daemon runs.
             ConnectionRefusedError: the file exists, but no daemon is listening.
         """
+
+    def foreign_account(self, client: tuple[str, int], server: tuple[str, int]) -> str:
+        """Name the account that has connected from `client` to `server`, two local IPv4 addresses.
+
+        The name is empty for the user and for root, and on a system that cannot tell. This does not block.
+        """
+        return ""
 
     def new_event_loop(self) -> AbstractEventLoop:
         """Make an event loop that supports `add_reader` and duplicated sockets.

@@ -1,9 +1,11 @@
-"""Linux's Landlock, with which a thread gives up the right to change files. See landlock(7)."""
+"""Linux's Landlock, with which a thread gives up rights to files. See landlock(7)."""
 
 import os
 import struct
 import sys
-from contextlib import ExitStack
+from collections.abc import Collection
+from contextlib import ExitStack, suppress
+from pathlib import Path
 
 assert sys.platform == "linux"
 
@@ -18,12 +20,13 @@ _RESTRICT_SELF = 446
 _FLAG_VERSION = 1
 _RULE_PATH_BENEATH = 1
 _WRITE_FILE = 1 << 1
+_READ_FILE = 1 << 2
 _REMOVE_AND_MAKE = sum(1 << bit for bit in range(4, 13))
 """The rights to remove files and folders, and to make each kind. Renaming and linking need them too."""
 _TRUNCATE = 1 << 14
 _CONTROL_DEVICE = 1 << 15
 _RIGHTS_BY_FIRST_VERSION = {
-    1: _WRITE_FILE | _REMOVE_AND_MAKE,
+    1: _READ_FILE | _WRITE_FILE | _REMOVE_AND_MAKE,
     TRUNCATION_VERSION: _TRUNCATE,
     5: _CONTROL_DEVICE,
 }
@@ -41,10 +44,24 @@ def version() -> int:
         return 0
 
 
-def forbid_changes() -> None:
+def paths_outside(closed_folders: Collection[Path], program: Path) -> set[Path]:
+    """List the files and folders that hold everything but `closed_folders`, since Landlock can only allow.
+
+    The paths have no links. In a folder that cannot be listed, only the way to `program` is known.
+    """
+    ancestors = {parent for folder in closed_folders for parent in folder.parents}
+    paths = {program, *program.parents}
+    for ancestor in ancestors:
+        with suppress(OSError):
+            paths.update(ancestor.iterdir())
+    return {path for path in paths - ancestors if not {path, *path.parents}.intersection(closed_folders)}
+
+
+def forbid_changes(readable_paths: Collection[Path]) -> None:
     """Keep the calling thread and its children from changing files, and from signalling other processes.
 
-    This cannot be undone. Open files and the null device stay writable.
+    They can read only the files within `readable_paths`. This cannot be undone.
+    Open files and the null device stay writable.
     """
     kernel_version = version()
     rights = sum(bits for first, bits in _RIGHTS_BY_FIRST_VERSION.items() if first <= kernel_version)
@@ -54,8 +71,18 @@ def forbid_changes() -> None:
     with ExitStack() as stack:
         ruleset = call_kernel(_CREATE_RULESET, attributes, len(attributes), 0)
         stack.callback(os.close, ruleset)
-        null_device = os.open(os.devnull, os.O_PATH)
-        stack.callback(os.close, null_device)
-        call_kernel(_ADD_RULE, ruleset, _RULE_PATH_BENEATH, struct.pack("=Qi", _WRITE_FILE, null_device), 0)
+        _allow(ruleset, _WRITE_FILE, Path(os.devnull))
+        for path in readable_paths:
+            with suppress(OSError):  # It has vanished, or is out of the user's reach too.
+                _allow(ruleset, _READ_FILE, path)
         forbid_new_privileges()
         call_kernel(_RESTRICT_SELF, ruleset, 0)
+
+
+def _allow(ruleset: int, rights: int, path: Path) -> None:
+    # A link may lead to a closed folder.
+    descriptor = os.open(path, os.O_PATH | os.O_NOFOLLOW)
+    try:
+        call_kernel(_ADD_RULE, ruleset, _RULE_PATH_BENEATH, struct.pack("=Qi", rights, descriptor), 0)
+    finally:
+        os.close(descriptor)

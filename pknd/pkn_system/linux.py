@@ -46,6 +46,11 @@ _STATX_STRUCT_FORMAT = "=I76xqI"
 
 Python has no wrapper for that system call.
 """
+_CONVERTER_VARIABLES = (
+    *("PATH", "HOME", "USER", "TMPDIR", "TZ", "LANG", "LC_", "LOCPATH", "LOCALE_", "GUIX_LOCPATH", "XDG_"),
+    *("LD_", "OMP_", "OPENBLAS_", "TESSDATA_", "pandoc_"),
+)
+"""Beginnings of the variables by which a converter finds its files and threads. Others may hold passwords."""
 
 
 @cache
@@ -60,6 +65,10 @@ class Linux(Posix):
     service_manager = "systemd"
     usual_data_folder = "~/.local/share/pkn"
     _opener = "xdg-open"
+    _closed_folders: frozenset[Path] = frozenset()
+
+    def close_to_sandbox(self, folder: Path) -> None:
+        self._closed_folders |= {folder.resolve()}
 
     def icon(self) -> Icon:
         from pkn_system.icons.desktop_entry import DesktopEntry
@@ -166,12 +175,19 @@ class Linux(Posix):
 
         from pkn_system import landlock, seccomp
 
+        variables = {
+            name: value
+            for name, value in (environment or os.environ).items()
+            if name.startswith(_CONVERTER_VARIABLES)
+        }
+        readable_paths = landlock.paths_outside(self._closed_folders, Path(command[0]).resolve())
+
         def restrict_thread_and_start() -> Popen[bytes]:
-            landlock.forbid_changes()
+            landlock.forbid_changes(readable_paths)
             # Through a socket, another program could be asked to change files.
             if seccomp.is_available():
-                seccomp.refuse_sockets()
-            return self.start_detached(command, environment=environment, **streams)
+                seccomp.refuse_sockets_and_attributes()
+            return self.start_detached(command, environment=variables, **streams)
 
         # The child inherits the restrictions of the thread that starts it, and that thread ends here.
         with ThreadPoolExecutor(1, "pkn-confine") as thread:
@@ -207,6 +223,16 @@ class Linux(Posix):
         from pkn_system.notifiers.session_bus import BusNotifier
 
         return BusNotifier()
+
+    def foreign_account(self, client: tuple[str, int], server: tuple[str, int]) -> str:
+        from pkn_system import socket_owners
+
+        if not socket_owners.is_available():
+            return ""
+        owner = socket_owners.owner_of(client, server)
+        if owner is None:
+            return "unknown"
+        return "" if owner in (0, os.geteuid()) else str(owner)
 
     def machine_id(self) -> str:
         with suppress(OSError):

@@ -89,6 +89,29 @@ SOCKET_CALLS = {
     "io_uring_setup": CallNumbers(425, 425),
 }
 """The calls that can make a socket."""
+ATTRIBUTE_CALLS = {
+    "chmod": CallNumbers(90, None),
+    "fchmod": CallNumbers(91, 52),
+    "fchmodat": CallNumbers(268, 53),
+    "fchmodat2": CallNumbers(452, 452),
+    "chown": CallNumbers(92, None),
+    "fchown": CallNumbers(93, 55),
+    "lchown": CallNumbers(94, None),
+    "fchownat": CallNumbers(260, 54),
+    "utime": CallNumbers(132, None),
+    "utimes": CallNumbers(235, None),
+    "futimesat": CallNumbers(261, None),
+    "utimensat": CallNumbers(280, 88),
+    "setxattr": CallNumbers(188, 5),
+    "lsetxattr": CallNumbers(189, 6),
+    "fsetxattr": CallNumbers(190, 7),
+    "setxattrat": CallNumbers(463, 463),
+    "removexattr": CallNumbers(197, 14),
+    "lremovexattr": CallNumbers(198, 15),
+    "fremovexattr": CallNumbers(199, 16),
+    "removexattrat": CallNumbers(466, 466),
+}
+"""The calls that change a file's mode, owner, dates or access list. Landlock does not cover them."""
 
 _SECCOMP_CALL = CallNumbers(317, 277)
 _AUDIT_ARCH_BY_PROCESSOR = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
@@ -147,9 +170,9 @@ def allow_only_computing() -> None:
     _install_filter(COMPUTING_CALLS, listed=_RETURN_ALLOW, other=_RETURN_REFUSAL, flags=_FILTER_FLAG_TSYNC)
 
 
-def refuse_sockets() -> None:
-    """Refuse new sockets in the calling thread, and in the processes that it starts."""
-    _install_filter(SOCKET_CALLS, listed=_RETURN_REFUSAL, other=_RETURN_ALLOW, flags=0)
+def refuse_sockets_and_attributes() -> None:
+    """Refuse `SOCKET_CALLS` and `ATTRIBUTE_CALLS` in the calling thread, and in its children."""
+    _install_filter(SOCKET_CALLS | ATTRIBUTE_CALLS, listed=_RETURN_REFUSAL, other=_RETURN_ALLOW, flags=0)
 
 
 def _install_filter(calls: Mapping[str, CallNumbers], *, listed: int, other: int, flags: int) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from pkn_system import system
 from pknd.base.programs import sandbox_alerts, start_converter
+from pknd.storage.home import open_home
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems have no seccomp or Landlock")
 
@@ -26,8 +27,11 @@ CHANGES = [
     "os.mkdir('new')",
     "os.rmdir('folder')",
     "socket.socket(socket.AF_UNIX)",
+    "os.chmod('note', 0o644)",
+    "os.utime('note', (0, 0))",
+    "os.chown('note', -1, -1)",
+    "os.setxattr('note', 'user.mark', b'')",
 ]
-ATTRIBUTE_CHANGES = ["os.chmod('note', 0o644)", "os.utime('note', (0, 0))", "os.chown('note', -1, -1)"]
 PROBE = """
 import os, resource, socket, sys, threading
 os.chdir(sys.argv[1])
@@ -80,7 +84,7 @@ def assert_unchanged(files: Path) -> None:
 
 def test_a_reader_is_refused_every_change_and_lives_on(files: Path) -> None:
     require_protection("calls")
-    statements = [*CHANGES, *ATTRIBUTE_CHANGES, "os.kill(os.getpid(), 0)"]
+    statements = [*CHANGES, "os.kill(os.getpid(), 0)"]
     program = PROBE + IN_READER
     done = subprocess.run(
         [sys.executable, "-c", program, files, *statements], capture_output=True, check=True
@@ -99,6 +103,20 @@ def test_a_converter_is_refused_every_change_and_the_daemon_is_not(files: Path) 
     assert [result == b"done" for result in results] == [False] * len(CHANGES) + [True] * len(allowed)
     assert_unchanged(files)
     (files / "note").unlink()
+
+
+def test_a_converter_gets_neither_the_home_nor_the_daemons_variables(files: Path, monkeypatch) -> None:
+    require_protection("writes")
+    (open_home(files / "folder").folder / "key").write_text("secret")
+    (files / "link").symlink_to("folder")
+    monkeypatch.setenv("MAIL_PASSWORD", "secret")
+    monkeypatch.setenv("TESSDATA_PREFIX", "languages")
+    script = 'cat folder/key link/key note; echo " $MAIL_PASSWORD$TESSDATA_PREFIX"'
+    program = files / "pandoc"
+    program.write_text(f"#!/bin/sh\ncd '{files}'\n{script}\n")
+    program.chmod(0o700)
+    with start_converter([str(program)]) as process:
+        assert process.communicate()[0] == b"words languages\n"
 
 
 def test_a_program_that_needs_to_write_runs_and_is_named(tmp_path: Path, monkeypatch) -> None:
@@ -143,7 +161,7 @@ def test_on_another_processor_files_are_still_read_and_doctor_says_so(tmp_path: 
 
 @pytest.mark.parametrize("processor", HEADERS)
 def test_the_numbers_are_those_of_the_kernels_headers(processor: str) -> None:
-    from pkn_system.seccomp import COMPUTING_CALLS, SOCKET_CALLS
+    from pkn_system.seccomp import ATTRIBUTE_CALLS, COMPUTING_CALLS, SOCKET_CALLS
 
     header = Path("/usr/include", HEADERS[processor])
     if not header.exists():
@@ -151,5 +169,7 @@ def test_the_numbers_are_those_of_the_kernels_headers(processor: str) -> None:
     definitions = re.findall(r"#define __NR(?:3264)?_(\w+)\s+(\d+)", header.read_text())
     numbers = {name: int(number) for name, number in definitions}
     numbers.setdefault("newfstatat", numbers.get("fstatat", -1))
-    for name, call in (COMPUTING_CALLS | SOCKET_CALLS).items():
+    # Headers before Linux 6.13 lack these.
+    numbers = {"fchmodat2": 452, "setxattrat": 463, "removexattrat": 466} | numbers
+    for name, call in (COMPUTING_CALLS | SOCKET_CALLS | ATTRIBUTE_CALLS).items():
         assert getattr(call, processor) == numbers.get(name), name
