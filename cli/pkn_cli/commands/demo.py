@@ -46,7 +46,7 @@ def demo(app: App, web: bool) -> None:
         run_command = Person.pkn if app.json else Person.pkn_on_screen
         story.play(anna, carla, bea, run_command, on_terminal=not (app.json or is_piped()))
         if web:
-            open_page(anna.json("web", "--no-browser")["url"], help_command=_command_line_for(anna, "--help"))
+            open_page(anna.json("web")["url"], help_command=_command_line_for(anna, "--help"))
         if not app.json:
             _keep_running(app, people, web=web)
     if app.json:

@@ -52,7 +52,7 @@ def _open_or_close(app: App, item: str | None, *, no_browser: bool) -> None:
     if item == "off":
         address = app.call_for_result(CLOSE_BROWSER).url
     else:
-        address = app.call_for_result(OPEN_BROWSER, BrowserRequest(item)).url
+        address = app.call_for_result(OPEN_BROWSER, BrowserRequest(item, any_account=no_browser)).url
     if address is None:
         app.note("the page is closed, and all browsers are forgotten")
     elif no_browser:

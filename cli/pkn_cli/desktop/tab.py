@@ -20,6 +20,7 @@ from string import Template
 from typing import Any, NamedTuple, Self
 
 from pkn_cli.failures import Failure
+from pkn_system import system
 
 _HOST = "127.0.0.1"
 _FIRST_PAGE_DELAY_SECONDS = 0.4
@@ -139,7 +140,10 @@ class _RequestHandler(BaseHTTPRequestHandler):
             super().__init__(*arguments)
 
     def do_GET(self) -> None:
-        self._tab.handle_request(self)
+        if system.foreign_account(self.client_address, self.connection.getsockname()):
+            self.send_page(_LINK_ALREADY_USED_VIEW, HTTPStatus.NOT_FOUND)
+        else:
+            self._tab.handle_request(self)
 
     def redirect(self, address: str) -> None:
         self._send(HTTPStatus.SEE_OTHER, {"Location": address}, b"")

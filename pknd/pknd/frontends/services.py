@@ -66,7 +66,7 @@ class StatusService(Protocol):
 class BrowserService(Protocol):
     """Control of the web interface: starting it, admitting browsers, and stopping it."""
 
-    async def open(self, target: str = "/") -> str:
+    async def open(self, target: str = "/", *, any_account: bool = False) -> str:
         """Start the web interface, and return an address that admits one browser."""
 
     async def address(self) -> WebAddress:

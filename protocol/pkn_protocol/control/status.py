@@ -375,6 +375,8 @@ class BrowserRequest:
     """A request to let a browser in. It opens the `item` with this reference, or else the home page."""
 
     item: str | None = None
+    any_account: bool = False
+    """Whether another account of this computer may use the address. Keep it out of command lines then."""
 
 
 @dataclass(frozen=True, slots=True)

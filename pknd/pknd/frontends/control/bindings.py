@@ -118,10 +118,11 @@ def _bind_daemon_routes(router: Router, services: Services) -> None:
         return status.RecoveryWords(await services.items.identity.recovery_words(), False)
 
     async def open_browser(request: status.BrowserRequest) -> status.BrowserAddress:
-        if request.item is None:
-            return status.BrowserAddress(await services.browser.open())
-        item = await services.items.service.show(request.item, fetch=False, timeout_s=0)
-        return status.BrowserAddress(await services.browser.open(f"/items/{item.item}"))
+        target = "/"
+        if request.item is not None:
+            item = await services.items.service.show(request.item, fetch=False, timeout_s=0)
+            target = f"/items/{item.item}"
+        return status.BrowserAddress(await services.browser.open(target, any_account=request.any_account))
 
     async def open_invitation(request: invitations.OfferRequest) -> status.BrowserAddress:
         return status.BrowserAddress(await services.browser.open_join_form(request.invitation))

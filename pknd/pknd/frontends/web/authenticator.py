@@ -21,6 +21,10 @@ class Authenticator:
     A sign-in token is called an invitation here. It can be used once, and gives one browser a cookie. Cookies
     are signed with `secret`. So a cookie stays valid after a restart, and becomes invalid when the secret is
     changed.
+
+    Other accounts of the computer can learn both secrets: a token from the browser's command line, and a
+    cookie by serving any port that the browser visits. So a token works only for the user's own account,
+    unless it was made for any, and a cookie only for the account that got it. The user's has no name.
     """
 
     def __init__(
@@ -29,32 +33,33 @@ class Authenticator:
         self._secret = secret
         self._random_bytes = random_bytes
         self._monotonic = monotonic
-        self._sign_in_tokens: FIFOCache[str, tuple[float, str]] = FIFOCache(_MAX_SIGN_IN_TOKENS)
+        self._sign_in_tokens: FIFOCache[str, tuple[float, str, bool]] = FIFOCache(_MAX_SIGN_IN_TOKENS)
 
-    def invite(self, target: str = "/") -> str:
+    def invite(self, target: str = "/", *, any_account: bool = False) -> str:
         """Create a single-use sign-in token for a URL.
 
         The browser that uses the token is sent to `target`.
         """
         token = _encode_base64(self._random_bytes(_TOKEN_BYTES))
-        self._sign_in_tokens[token] = self._monotonic() + INVITATION_SECONDS, target
+        self._sign_in_tokens[token] = self._monotonic() + INVITATION_SECONDS, target, any_account
         return token
 
-    def redeem_invitation(self, token: str) -> tuple[str, str] | None:
+    def redeem_invitation(self, token: str, account: str = "") -> tuple[str, str] | None:
         """Use up a sign-in token, and return a new cookie and the path to send the browser to.
 
         Return None if the token is invalid or has expired.
         """
-        expires_at, target = self._sign_in_tokens.pop(token, (None, ""))
-        if expires_at is None or expires_at < self._monotonic():
+        expires_at, target, any_account = self._sign_in_tokens.get(token, (None, "", False))
+        if expires_at is None or expires_at < self._monotonic() or (account and not any_account):
             return None
+        del self._sign_in_tokens[token]
         session_id = _encode_base64(self._random_bytes(_TOKEN_BYTES))
-        return f"{session_id}.{self._sign(session_id, 'cookie')}", target
+        return f"{session_id}.{self._sign_session(session_id, account)}", target
 
-    def is_valid_cookie(self, cookie: str) -> bool:
-        """Tell whether this authenticator issued a cookie."""
+    def is_valid_cookie(self, cookie: str, account: str = "") -> bool:
+        """Tell whether this authenticator issued a cookie to an account."""
         session_id, _, signature = cookie.partition(".")
-        return hmac.compare_digest(signature.encode(), self._sign(session_id, "cookie").encode())
+        return hmac.compare_digest(signature.encode(), self._sign_session(session_id, account).encode())
 
     def form_token(self, cookie: str) -> str:
         """Return the CSRF token for the forms of the browser that has `cookie`.
@@ -62,6 +67,10 @@ class Authenticator:
         Another site cannot read the token, and so cannot forge a form.
         """
         return self._sign(cookie, "form")
+
+    def _sign_session(self, session_id: str, account: str) -> str:
+        # No session id has a dot, so none can stand in for another id with an account.
+        return self._sign(f"{session_id}.{account}" if account else session_id, "cookie")
 
     def _sign(self, value: str, purpose: str) -> str:
         hash_domain_label = f"pkn page {purpose}".encode()

@@ -42,7 +42,7 @@ class WebInterface:
         self.phones = PhoneAccess(env, config, visibility, self._phone_application)
         self._lock = asyncio.Lock()
 
-    async def open(self, target: str = "/") -> str:
+    async def open(self, target: str = "/", *, any_account: bool = False) -> str:
         """Return a single-use URL that signs a browser in, and then sends it to the path `target`.
 
         Raises:
@@ -50,7 +50,8 @@ class WebInterface:
         """
         context = await self.start()
         await self.phones.resume()
-        return f"http://{HOST}:{context.port}/enter/{context.authenticator.invite(target)}"
+        token = context.authenticator.invite(target, any_account=any_account)
+        return f"http://{HOST}:{context.port}/enter/{token}"
 
     async def open_join_form(self, invitation: str) -> str:
         """Return a single-use URL that signs a browser in, and opens the form that accepts `invitation`.

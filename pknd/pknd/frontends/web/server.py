@@ -9,6 +9,7 @@ from cachetools import LRUCache
 from pkn_protocol.control.errors import http_status
 from pkn_protocol.control.items import MAX_COPIED_BYTES
 from pkn_protocol.control.status import LogLevel
+from pkn_system import system
 from pknd.base import log
 from pknd.frontends.control.mutations import Mutations, check_before
 from pknd.frontends.control.remote_results import remote_results_middleware
@@ -203,11 +204,13 @@ async def _admit_browser(request: web.Request) -> web.StreamResponse:
     """Sign in a browser whose URL has a valid sign-in token: set its cookie, and redirect to the target."""
     context = request.app[CONTEXT]
     port = browser_port(request)
-    admission = context.authenticator.redeem_invitation(request.match_info["token"])
+    account = _foreign_account(request)
+    admission = context.authenticator.redeem_invitation(request.match_info["token"], account)
     if admission is None:
         return context.render_not_admitted(request)
     cookie, target = admission
-    if context.authenticator.is_valid_cookie(existing_cookie := request.cookies.get(cookie_name(port), "")):
+    existing_cookie = request.cookies.get(cookie_name(port), "")
+    if context.authenticator.is_valid_cookie(existing_cookie, account):
         # The forms of the browser's open tabs are bound to it.
         cookie = existing_cookie
     target = local_address(target) or "/"
@@ -254,10 +257,18 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
     if needs_no_cookie:
         return await handler(request)
     cookie = request.cookies.get(cookie_name(port), "")
-    if not context.authenticator.is_valid_cookie(cookie):
+    if not context.authenticator.is_valid_cookie(cookie, _foreign_account(request)):
         return cross_site.answer_unknown_browser(request)
     request[COOKIE] = cookie
     return await handler(request)
+
+
+def _foreign_account(request: web.Request) -> str:
+    """Name the account of this computer that sent a request. The name of the user's own is empty."""
+    client = request.get_extra_info("peername")
+    server = request.get_extra_info("sockname")
+    # A connection that has ended has no addresses.
+    return system.foreign_account(client, server) if client and server else "unknown"
 
 
 def refuse_request(request: web.Request, reason: str) -> web.Response:
