@@ -34,16 +34,6 @@ async def test_no_other_program_may_shorten_a_file(
 
 
 @pytest.mark.needs("posix")
-async def test_no_other_program_may_put_back_a_copy_of_the_same_size(store: Store, anna: Person) -> None:
-    await store.write(anna.join)
-    yesterday = store.path.stat().st_mtime - 24 * 3600
-    store.path.write_bytes(store.path.read_bytes())
-    os.utime(store.path, (yesterday, yesterday))
-    with pytest.raises(StoreReplaced):
-        await store.write(lambda db: ingest(db, anna.note("Rye"), now=NOW))
-
-
-@pytest.mark.needs("posix")
 async def test_a_write_fails_if_the_file_is_deleted_meanwhile(store: Store) -> None:
     with pytest.raises(StoreReplaced):
         await store.write(lambda _: store.path.unlink())

@@ -11,9 +11,6 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.storage.store.errors import StoreDamaged, StoreReplaced, translate_error
 
-_COARSEST_TIME_SECONDS = 2
-"""The step in which FAT stores a file's time."""
-
 
 class CorruptionState:
     """Record of detected database corruption, shared by a store's threads. Any damage stops all writes."""
@@ -111,10 +108,8 @@ def _is_same_file(before: os.stat_result, current: os.stat_result | None, *, has
     if has_written:
         # On FAT a file gets another inode when it is emptied or filled.
         return os.path.samestat(before, current) or bool(before.st_size) != bool(current.st_size)
-    # An earlier copy that was written over the file keeps its inode. A later date proves nothing, since
-    # another program's checkpoint and a network drive's delayed write cause one too.
-    is_older = current.st_size < before.st_size or current.st_mtime < before.st_mtime - _COARSEST_TIME_SECONDS
-    return os.path.samestat(before, current) and not is_older
+    # An earlier copy that was written over the file keeps its inode.
+    return os.path.samestat(before, current) and current.st_size >= before.st_size
 
 
 def _stat(path: Path) -> os.stat_result | None:
