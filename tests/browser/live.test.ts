@@ -7,12 +7,14 @@ import { closeHistory, history, redo, undo } from "prosemirror-history";
 import type { Node } from "prosemirror-model";
 import { type Command, EditorState, TextSelection, type Transaction } from "prosemirror-state";
 import { addColumnAfter, addRowAfter, goToNextCell, tableEditing } from "prosemirror-tables";
+import type { EditorView } from "prosemirror-view";
 import type { Batch } from "../../pknd/browser/editor/live/batches.ts";
 import { Binding } from "../../pknd/browser/editor/live/binding.ts";
 import { Line, type Update } from "../../pknd/browser/editor/live/line.ts";
 import { sparingUndo } from "../../pknd/browser/editor/live/undo.ts";
 import { commentSpans } from "../../pknd/browser/editor/markdown/comments.ts";
 import { open, parse, type Source, schema } from "../../pknd/browser/editor/markdown/index.ts";
+import { closeLongComment, shortcuts } from "../../pknd/browser/editor/rules.ts";
 
 const ROUNDS = Number(process.argv[2] ?? 3);
 const TEXT = "Topics  __first__.\n\n* one\n* two\n\n|A|B|\n|-|-|\n|left|right|\n\nThe end.\n";
@@ -79,6 +81,22 @@ class Tab {
     for (const key of keys) {
       if (key === "\n") this.run(splitBlock);
       else this.dispatch(this.state.tr.insertText(key));
+      between();
+    }
+  }
+
+  /** Type with the rules that turn marks into comments. */
+  typeWithRules(keys: string, between: () => void): void {
+    const view = this as unknown as EditorView;
+    const plugins = [shortcuts, ...closeLongComment((doc, pos) => this.binding.openComments(doc, pos))];
+    for (const key of keys) {
+      const { from, to } = this.state.selection;
+      const isHandled = plugins.some((plugin) =>
+        key === "\n"
+          ? plugin.props.handleKeyDown?.call(plugin, view, { key: "Enter" } as KeyboardEvent)
+          : plugin.props.handleTextInput?.call(plugin, view, from, to, key, () => this.state.tr),
+      );
+      if (!isHandled) this.type(key);
       between();
     }
   }
@@ -281,6 +299,41 @@ test("a half-typed comment stays private across paragraphs, until its opening ma
   for (const mark of ["<!--", "%%"]) ann.at(mark, true).dispatch(ann.state.tr.deleteSelection());
   settle(ann, ben);
   assert.equal(ben.text().match(/Z\d/g)?.length, 7);
+});
+
+test("a mark that was left open takes no shared text, and shows no later comment", () => {
+  for (const stray of [" %% todo", ' printf("%d%%")', " <!-- todo"])
+    for (const later of ["%%secret%%", " %% secret %%", "word%%secret%%", "a --> b %%secret%%"]) {
+      const [ann, ben] = pair();
+      ann.at("Topics").typeWithRules(stray, () => settle(ann, ben));
+      ann.at("end.").typeWithRules(later, () => settle(ann, ben));
+      assert.match(ben.text(), /\|left\|right\|/);
+      assert.match(ann.text(), /%% ?secret ?%%/);
+      assert.doesNotMatch(Host.sent.join(), /secret|todo/);
+    }
+});
+
+test("only a sure mark closes a comment of several paragraphs", () => {
+  for (const [keys, comment] of [
+    ["%%Z1\nZ2%% open", /Z1\n\nZ2/],
+    ["%%\nZ1\n%%\nopen", /Z1/],
+    ["%% Z1\nZ2 %%\nopen", /Z1\n\nZ2/],
+    ["<!-- Z1\nZ2 --> open", /Z1\n\nZ2/],
+    ["%% Z1\n%%Z2%%\n(%%Z3%%)\n%% Z4 %%", /Z4/],
+    ['100%%\nopen\nprintf("%d%%")\nopen\n%%Z1%%', /Z1/],
+  ] as const) {
+    const [ann, ben] = pair();
+    ann.at("end.").typeWithRules(`\n${keys}`, () => settle(ann, ben));
+    const text = ann.text();
+    assert.match(
+      commentSpans(text)
+        .map((span) => text.slice(...span))
+        .join(),
+      comment,
+    );
+    assert.doesNotMatch(Host.sent.join(), /Z/);
+    assert.deepEqual(ben.text().match(/open/g), keys.match(/open/g));
+  }
 });
 
 test("a half-typed comment stays private through undo, and when it comes back as Markdown", () => {

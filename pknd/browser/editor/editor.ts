@@ -46,7 +46,7 @@ function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding, anchors: A
     menu.plugin,
     completion(menu, host),
     shortcuts,
-    closeLongComment((shown) => binding.openComments(shown)),
+    ...closeLongComment((shown, pos) => binding.openComments(shown, pos)),
     keymap({ "-": shrinkPicture, "+": growPicture, "=": growPicture }),
     ...keys(host),
     pointer(host),

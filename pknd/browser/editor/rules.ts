@@ -2,8 +2,9 @@
 
 import { InputRule, inputRules, textblockTypeInputRule, wrappingInputRule } from "prosemirror-inputrules";
 import type { MarkType, Node } from "prosemirror-model";
-import { type EditorState, type Plugin, Selection, type Transaction } from "prosemirror-state";
+import { type EditorState, Plugin, Selection, type Transaction } from "prosemirror-state";
 import { findWrapping } from "prosemirror-transform";
+import type { EditorProps, EditorView } from "prosemirror-view";
 import { commentLength, commentOf, maskedText } from "./comments.ts";
 import { parse, schema } from "./markdown/index.ts";
 
@@ -74,23 +75,32 @@ function comment(
 }
 
 /**
- * Close a comment that began in an earlier paragraph. Only the marks at `typed` count, since a stray one that was
- * in the page would take other people's text with it.
+ * Close a comment that began in an earlier paragraph. Only the marks at `typed` count, since another one would take
+ * other people's text with it.
  */
-export function closeLongComment(typed: (doc: Node) => number[]): Plugin {
-  const close = (state: EditorState, [closing]: RegExpMatchArray, start: number, end: number) => {
+export function closeLongComment(typed: (doc: Node, pos: number) => number[]): Plugin[] {
+  const close = (state: EditorState, [closing]: string[], start: number, end: number) => {
     const text = maskedText(state.doc);
     const opening = closing === "%%" ? "%%" : "<!--";
     const places = Array.from(text.matchAll(OPENING), (mark) => mark[0] === opening && mark.index);
     const isAbove = (at: number) => at < state.doc.resolve(start).start();
-    // The `%%` of "100%%" open none.
-    const from = typed(state.doc).findLast(
-      (at) => isAbove(at) && places.includes(at) && !/\d/.test(text[at - 1]),
-    );
+    const from = typed(state.doc, start).findLast((at) => isAbove(at) && places.includes(at));
     if (from === undefined || isInOpenCode(state, from)) return null;
     return state.tr.replaceWith(from, end, commentOf(state.doc, from + opening.length, start, opening));
   };
-  return inputRules({ rules: [new InputRule(/%%$|-->$/, close, OUTSIDE_CODE)] });
+  // `%%` that follow no word may open a new comment, so they close only when the writer leaves the line.
+  const closeAtCaret = ({ state, dispatch }: EditorView) => {
+    const { from, empty } = state.selection;
+    const tr = empty && textBefore(state, from).endsWith("%%") && close(state, ["%%"], from - 2, from);
+    if (tr) dispatch(tr);
+    return false;
+  };
+  const props: EditorProps = {
+    handleKeyDown: (view, { key }) => key === "Enter" && closeAtCaret(view),
+    handleDOMEvents: { blur: (view) => document.hasFocus() && closeAtCaret(view) },
+  };
+  const afterWord = new InputRule(/(?<=[\p{L}\p{N}.!?)\]])%%$|-->$/u, close, OUTSIDE_CODE);
+  return [inputRules({ rules: [afterWord] }), new Plugin({ props })];
 }
 
 function task(

@@ -219,6 +219,7 @@ def test_no_words_are_lost_shown_or_run_unnoticed(
             caret_behind(page, "Warm.")
             keys.type("\n%%see [[Pay]]%%\n100%%\n%%two\nparagraphs, 70%%\n<!-- left open")
             expect(page.locator("[data-warnings]")).to_contain_text("Readers will see")
+            keys.type("\n%%by\nEnter %%\n%%by\nleaving %%")
 
             # The heading no longer repeats the title, so readers would see it.
             markdown(page)
@@ -232,6 +233,8 @@ def test_no_words_are_lost_shown_or_run_unnoticed(
             assert made["hidden_comments"] == [
                 "%%see [[Pay]]%%",
                 "<!--two\n\nparagraphs, 70-->",
+                "%%by\n\nEnter %%",
+                "%%by\n\nleaving %%",
                 "%%ask Ben%%",
             ]
             assert "Meanwhile." in made["text"] and "Hot." not in made["text"]

@@ -63,9 +63,9 @@ export class Binding {
     return hidden.hasWords(doc, this.spans);
   }
 
-  /** List where the comments begin that the writer has not closed. */
-  openComments(doc: Node): number[] {
-    return this.spans.filter((one) => hidden.isOpen(doc, one)).map(([from]) => from);
+  /** List where the comments begin that a closing mark at `pos` may close. */
+  openComments(doc: Node, pos: number): number[] {
+    return hidden.openingsBefore(doc, this.spans, pos);
   }
 
   /** Before publishing: marks in a paragraph that never became a comment are text, which readers get. */

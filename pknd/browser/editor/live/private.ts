@@ -3,7 +3,7 @@
 
 import { Fragment, type Node, Slice } from "prosemirror-model";
 import { type Mappable, ReplaceStep, Transform } from "prosemirror-transform";
-import { commentSpans } from "../markdown/comments.ts";
+import { commentSpans, followsAmount } from "../markdown/comments.ts";
 import { schema } from "../markdown/schema.ts";
 import { changesOf, compared, tryStep } from "./changes.ts";
 
@@ -26,7 +26,25 @@ const isBlank = (text: string) => !text.trim();
 export const hasWords = (doc: Node, spans: readonly Span[]) =>
   spans.some((one) => !isBlank(textIn(doc, one)));
 
-export const isOpen = (doc: Node, span: Span) => hasWords(doc, [span]) && !CLOSED.test(textIn(doc, span));
+/** Tell whether private text goes on in the next paragraph. */
+function isOpen(doc: Node, span: Span): boolean {
+  const text = textIn(doc, span);
+  const lead = textIn(doc, [doc.resolve(span[0]).start(), span[0]]);
+  if (text.startsWith("%%") && followsAmount(lead, lead.length)) return text.includes("<!--");
+  return !isBlank(text) && !CLOSED.test(text);
+}
+
+/** List where the open comments begin that reach `pos` with nothing but private text. */
+export function openingsBefore(doc: Node, spans: readonly Span[], pos: number): number[] {
+  const openings: number[] = [];
+  let reached = pos;
+  for (const span of spans.filter(([from]) => from < pos).sort((one, other) => other[0] - one[0])) {
+    if (span[1] < reached && !isBlank(textIn(doc, [span[1], reached]))) break;
+    reached = span[0];
+    if (isOpen(doc, span)) openings.unshift(reached);
+  }
+  return openings;
+}
 
 /** Follow the private text through the writer's own change. A comment is private from its opening marks on. */
 export function spansAfter(spans: readonly Span[], tr: Transform): Span[] {

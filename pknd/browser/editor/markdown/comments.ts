@@ -54,6 +54,10 @@ export function expandTabs(text: string): string {
   return text.split("\t").reduce((done, part) => done + " ".repeat(4 - (done.length % 4)) + part);
 }
 
+/** Tell whether the `%%` at a place belong to the text before them, as in "100%%". They open no long comment. */
+export const followsAmount = (text: string, at: number) =>
+  AMOUNT.test(text.slice(Math.max(0, at - NEAR_CHARS), at));
+
 const endOf = (found: RegExpExecArray) => found.index + found[0].length;
 
 /** Port of `_CommentScanner` in the daemon's `comments.py`, which explains the rules. A test compares them. */
@@ -98,7 +102,7 @@ class Scanner {
     const [text, inside, size] = [this.text, begin + 2, this.text.length];
     const end = this.next(PERCENTS, inside);
     const endsLine = search(/[ \t\r]*(?:\n|$)/y, text, end + 2) !== null;
-    if (AMOUNT.test(text.slice(Math.max(0, begin - NEAR_CHARS), begin))) {
+    if (followsAmount(text, begin)) {
       if (end >= this.next("\n", begin)) return null;
       return /^\p{L}/u.test(text.slice(inside, inside + 2)) || (text[end - 1] === " " && endsLine)
         ? end + 2
