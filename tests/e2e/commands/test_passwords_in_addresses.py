@@ -22,6 +22,11 @@ from tests.support.site import serving, told
         ("https://ada:p@ss.x/@example.org", "https://ada:***@example.org"),
         ("https://ada:p@ss.x?a=b@example.org", "https://ada:***@example.org"),
         ("s3+https://ada:p/w@[::1]:80/bob", "s3+https://ada:***@[::1]:80/bob"),
+        ("<https://ada:pw@example.org/dav>", "<https://ada:***@example.org/dav>"),
+        ('"https://ada:pw@example.org/dav"', '"https://ada:***@example.org/dav"'),
+        ("s3-https://ada:pw@example.org", "s3-https://ada:***@example.org"),
+        ("https://https://ada:pw@example.org", "https://https://ada:***@example.org"),
+        ("URL: https://ada:pw@example.org", "URL:***@example.org"),
         ("ada:word@example.org", "ada:***@example.org"),
         ("https://example.org:8443/@ada.rss", None),
         ("https://[::1]/a:b@c", None),
@@ -34,6 +39,7 @@ def test_only_the_password_is_hidden(address, shown):
 
 def test_a_form_comes_back_without_a_login_but_with_a_folder():
     assert without_credentials("s3+https://ada:1/p@ss.x/word@example.org/a") == "s3+https://example.org/a"
+    assert without_credentials("<https://ada:pw@example.org/dav>") == "<https://example.org/dav>"
     assert without_credentials(r"G:\ada@example.org\Team") == r"G:\ada@example.org\Team"
 
 

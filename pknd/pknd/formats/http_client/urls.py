@@ -14,7 +14,7 @@ from pknd.formats.http_client.failures import FetchError
 
 _LONE_PERCENT = re.compile(r"%(?![0-9A-Fa-f]{2})")
 HIDDEN_PASSWORD = ":***@"  # noqa: S105
-_LOGIN = re.compile(r"^(\s*[\w+]+://|)([^:]*):(?!//).*@", re.DOTALL)
+_LOGIN = re.compile(r"^((?:[^:]*://)*)([^:]*):(?!//).*@", re.DOTALL)
 """Pattern for a user and password. It ends at the last `@`, since a password may have an `@` and a `/`."""
 _HOST_AND_PATH = re.compile(r"\s*(\w+://)?(\[[^@/]*\]|[^:@/]*)(:\d+)?/(?!/)")
 
