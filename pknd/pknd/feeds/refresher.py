@@ -172,9 +172,10 @@ class FeedRefresher:
                 f"there is no feed at {hide_password(address)}",
                 "look on the site for a link called RSS, Atom or feed, and add that address",
             )
+        response = _without_lossy_move(url, response)
         response, facts, notice = await self._follow_move(StoredFeed(0, url), response, facts)
         # The target of a temporary redirect may work only for minutes.
-        feed = StoredFeed(0, _url_to_keep(url, response), problem=notice)
+        feed = StoredFeed(0, response.moved_to or url, problem=notice)
         return _with_http_cache_validators(feed, response), response, facts
 
     async def _fetch_first_feed(
@@ -308,6 +309,7 @@ class FeedRefresher:
             feed = replace(feed, etag=None, modified=None)
         try:
             response, facts = await self._fetch_feed(feed, NetworkScope.THIS_MACHINE)
+            response = _without_lossy_move(feed.url, response)
             if facts is not None:
                 response, facts, notice = await self._follow_move(feed, response, facts)
             if facts is None and response.data is not None:
@@ -324,7 +326,7 @@ class FeedRefresher:
         updated = schedule_after_success(
             feed, now=self._env.now(), default_interval_ms=self.default_interval_ms, random=self._env.random()
         )
-        new_url = _url_to_keep(feed.url, response)
+        new_url = response.moved_to or feed.url
         if new_url != feed.url and not await self._env.store.read(lambda db: feed_by_url(db, new_url)):
             log.event("feeds.moved", feed=feed.number, host=_host(new_url))
             updated = replace(updated, url=new_url)
@@ -450,21 +452,22 @@ def _without_secrets(url: str) -> str:
     return str(parse_web_address(url).with_user(None).with_query(None))
 
 
-def _url_to_keep(url: str, response: FetchResult) -> str:
-    """Return the address to which a feed has moved for good, unless its login or token would be lost."""
-    if response.moved_to is None or _new_url_lacks_credentials(url, response.moved_to):
-        return url
-    return response.moved_to
+def _without_lossy_move(url: str, response: FetchResult) -> FetchResult:
+    """Treat a permanent redirect as a temporary one if the feed's login or token would be lost."""
+    if response.moved_to and _new_url_lacks_credentials(url, response.moved_to, counts_ids=True):
+        return replace(response, moved_to=None)
+    return response
 
 
-def _new_url_lacks_credentials(old: str, new: str) -> bool:
+def _new_url_lacks_credentials(old: str, new: str, *, counts_ids: bool = False) -> bool:
     """Tell whether a feed's new URL lacks the login or a token of its old URL.
 
-    Such a URL counts as a loss of access, even if the feed there lists all episodes.
+    Such a URL counts as a loss of access, even if the feed there lists all episodes. A hexadecimal id may be
+    public, so it counts only with `counts_ids`, where no old feed is left to compare the episodes with.
     """
     old_url = parse_web_address(old)
     new_url = parse_web_address(new)
-    if any(token not in new for token in tokens_in_path(old_url.path, is_feed=True)):
+    if any(token not in new for token in tokens_in_path(old_url.path, is_feed=counts_ids)):
         return True
     values = (value or key for key, value in old_url.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
     tokens = (old_url.user, old_url.password, *values)

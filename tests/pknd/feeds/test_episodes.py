@@ -320,7 +320,12 @@ async def test_a_show_comes_with_its_old_episodes_and_counts_the_rest(anna: Insi
 
 @pytest.mark.parametrize(
     ("paid", "public"),
-    [("/feed?auth=secret", (1, 2, 3)), ("/u/k7Qx92ma/feed", (1, 3)), ("/members", (1, 3))],
+    [
+        ("/feed?auth=secret", (1, 2, 3)),
+        ("/u/k7Qx92ma/feed", (1, 3)),
+        ("/members", (1, 3)),
+        ("/3f786850e387550f", (1, 3)),
+    ],
 )
 async def test_a_paid_show_does_not_move_to_the_public_one(
     anna: Inside, site: Site, paid: str, public: tuple[int, ...]
@@ -335,7 +340,9 @@ async def test_a_paid_show_does_not_move_to_the_public_one(
     assert f"add {site.url('/public')} if" in (followed.problem or "")
 
 
-@pytest.mark.parametrize("path", ["/s/1a2b3c4d/podcast/rss", "/123456.rss"])
+@pytest.mark.parametrize(
+    "path", ["/s/1a2b3c4d/podcast/rss", "/123456.rss", "/shows/3f786850-e387-550f-dab8-36ed7e6dc881"]
+)
 async def test_a_public_show_moves_to_a_host_that_lists_only_recent_episodes(
     anna: Inside, site: Site, path: str
 ) -> None:
