@@ -46,8 +46,6 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_payload, read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.discussion.recognised import stored_words
-from pknd.storage.store.records.items.audience_changes import successor_items
-from pknd.storage.store.records.items.item_names import history_notes
 from pknd.storage.store.records.items.states import current_version, state_of, state_records_of
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, decode_stored
 from pknd.storage.store.store import Store
@@ -102,17 +100,6 @@ def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
     """List the ids of all items of a circle, including trashed items and those moved to another audience."""
     query = "SELECT item FROM item_state WHERE circle = ?"
     return [item for (item,) in db.execute(query, (circle,))]
-
-
-def circles_of_histories(db: sqlite3.Connection) -> dict[Cid, str]:
-    """Map each private "History of …" note to the circle in which its page is now."""
-    return {
-        note.record.item_id: circle
-        for note in history_notes(db)
-        for page in body_of(note.record).links
-        for item in (page, *successor_items(db, page))
-        if (circle := state_of(db, item).circle)
-    }
 
 
 def warn_of_folder_names(db: sqlite3.Connection, circle: str, words: WordMatcher) -> list[str]:

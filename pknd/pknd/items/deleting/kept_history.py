@@ -26,7 +26,9 @@ from pknd.items.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.records.items.item_names import HISTORY_TITLE_PREFIX, history_notes, items_with_title
 from pknd.storage.store.records.items.places import refilings
 from pknd.storage.store.records.items.states import state_of
@@ -35,6 +37,8 @@ from pknd.storage.store.records.lookup import StoredRecord, stored_versions
 
 _MAX_NAME_BYTES = 64
 """The room for a writer's name in a note's title."""
+_INTRO = "The history of [this item](pkn:{}) before its readers changed."
+_FORMER_INTRO = "From the time before [it](pkn:{}) got other readers."
 
 
 def old_versions_and_comments(
@@ -81,7 +85,7 @@ def history_drafts(
                     people.name(version.record.author)[0],
                 )
             )
-    intro = f"The history of [this item](pkn:{cid_text(new_record.item_id)}) before its readers changed.\n"
+    intro = _INTRO.format(cid_text(new_record.item_id)) + "\n"
     title = f"{HISTORY_TITLE_PREFIX}{body_of(new_record).title}"
     drafts = _draft_notes(db, files, title, intro, sections)
     for writer, writer_sections in sections_by_writer.items():
@@ -92,6 +96,19 @@ def history_drafts(
             for draft in _draft_notes(db, files, writer_title, intro, writer_sections)
         ]
     return drafts
+
+
+def circles_of_histories(db: sqlite3.Connection, files: BlockFiles) -> dict[Cid, str]:
+    """Map each saved history to the circle in which the page that its introduction names is now."""
+    return {
+        note.record.item_id: circle
+        for note in history_notes(db)
+        if (text := read_text(db, files, note.record, max_bytes=MAX_ANALYSED_BYTES))
+        for page in body_of(note.record).links
+        if any(text.startswith(intro.format(cid_text(page))) for intro in (_INTRO, _FORMER_INTRO))
+        for item in (page, *successor_items(db, page))
+        if (circle := state_of(db, item).circle)
+    }
 
 
 def histories_quoting(

@@ -20,11 +20,11 @@ from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.items.deleting.erasing_words import (
     WordSearchResult,
     circle_items,
-    circles_of_histories,
     plan_word_erasure,
     search_texts,
     warn_of_folder_names,
 )
+from pknd.items.deleting.kept_history import circles_of_histories
 from pknd.items.deleting.plans import DeletionOutcome, Erasure
 from pknd.items.deleting.private_parts import plan_private_erasure, read_private_parts
 from pknd.items.deleting.recent_words import RecentlyErasedWords
@@ -109,7 +109,7 @@ class WordSearch:
         items = await store.read(
             lambda db: [item for circle in self._searched_circles for item in circle_items(db, circle)]
         )
-        self._circle_by_history = await store.read(circles_of_histories)
+        self._circle_by_history = await store.read(lambda db: circles_of_histories(db, store.files))
         items += (
             note for note, circle in self._circle_by_history.items() if circle in self._searched_circles
         )

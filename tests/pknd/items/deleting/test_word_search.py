@@ -1,5 +1,7 @@
 """Erasing words shows its hits, keeps to the places that were named, and reports what stays."""
 
+import sqlite3
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,7 +16,13 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.live.drafts import DraftContent
+from pkn_protocol.records.ids import parse_cid
+from pknd.items.recognition.repeat_rules import may_have_erased_words
+from pknd.items.versions.writers import find_other_writers
+from pknd.storage.store.engine.migration import MIGRATIONS
 from pknd.storage.store.private_drafts import PrivateDraft, private_drafts, put_private_draft
+from pknd.storage.store.records.lookup import stored_versions
+from pknd.storage.store.records.recomputation import recompute
 from tests.support.authoring import seen, text_of
 from tests.support.links import on_disk
 from tests.support.machines import another_machine, join, key, meet, readable
@@ -112,6 +120,35 @@ async def test_words_go_from_the_admins_private_parts_and_members_lose_nothing(t
 
 
 @pytest.mark.slow
+async def test_an_erasure_in_private_parts_counts_as_none_of_the_page(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,):
+        printer = parse_cid(await page(ann, "# Printer\n\nUpstairs. <!-- try quokka -->\n"))
+        await erase(ann, "quokka")
+
+        def check(db: sqlite3.Connection) -> None:
+            [version] = stored_versions(db, printer)
+            assert not may_have_erased_words(db, version.record)
+            assert not find_other_writers(db, [printer], version.record.author).has_unknown
+
+        assert rows(ann, "SELECT 1 FROM record WHERE kind = 'drop'")
+        await ann.env.store.read(check)
+
+
+@pytest.mark.slow
+async def test_an_upgrade_deletes_a_hidden_comment_that_came_after_its_drop(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,):
+        await page(ann, "# Printer\n\nUpstairs. <!-- try quokka -->\n")
+        query = "SELECT * FROM record WHERE instr(block, CAST('quokka' AS BLOB))"
+        [hidden] = rows(ann, query)
+        await erase(ann, "quokka")
+    with closing(sqlite3.connect(ann.folder / "pkn.db", isolation_level=None)) as db:
+        db.execute(f"INSERT INTO record VALUES ({','.join('?' * len(hidden))})", hidden)
+        db.executescript(MIGRATIONS[107].read_text(encoding="utf-8"))
+        recompute(db)
+        assert not db.execute(query).fetchall()
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("is_trashed", [False, True])
 async def test_words_go_from_the_history_that_a_move_into_the_team_saved(
     tmp_path: Path, is_trashed: bool
@@ -127,15 +164,18 @@ async def test_words_go_from_the_history_that_a_move_into_the_team_saved(
                 note.item, ReadersRequest(audience, confirmed=True)
             )
         history = (await seen(ann.daemon, "History of Router")).id
+        essay = f"# History of networks\n\nAsk quokka about [it](pkn:{await page(ann, '# Switch')}).\n"
+        await library.publish(PublishRequest(text=essay, audience="private"))
         if is_trashed:
             await library.retract(history, trash=True)
         *_, done = [step async for step in library.retract_all(RetractRequest(words="quokka", circle=CIRCLE))]
         assert "Ask quokka." in str(await text_of(ann.daemon, "History of Diary"))
+        assert await text_of(ann.daemon, "History of networks") == essay
         if is_trashed:
             assert "it is in your trash" in str(done)
             return
         assert "Ask [erased]." in str(await text_of(ann.daemon, history))
-        async for _ in library.retract_all(RetractRequest(("History of Diary",))):
+        async for _ in library.retract_all(RetractRequest(("History of Diary", "History of networks"))):
             pass
         await settle()
         assert not on_disk(ann, b"quokka")
