@@ -84,7 +84,7 @@ def test_words_from_before_the_transcript_stay_in_sight_and_can_be_corrected(tmp
 
 
 @pytest.mark.slow
-def test_a_move_and_a_deletion_name_the_transcript_that_stays(tmp_path: Path) -> None:
+def test_a_deletion_names_the_transcript_that_stays(tmp_path: Path) -> None:
     with running(ann := InsideNode("Ann", tmp_path)):
         (tmp_path / "talk.wav").write_bytes(sound())
         (tmp_path / "talk.vtt").write_text(VTT)
@@ -95,11 +95,35 @@ def test_a_move_and_a_deletion_name_the_transcript_that_stays(tmp_path: Path) ->
         ann.pkn("trash", "restore", talk)
         assert "the transcript 'talk.vtt' stays" in str(ann.pkn("retract", talk, "--dry-run"))
         assert "stays" not in str(ann.pkn("retract", talk, words, "--dry-run"))
-        moved = ann.run("move", talk, "--to", "private", "--yes")
-        assert 'stay with aero, unless you move them too: "talk.vtt"' in moved.stdout + moved.stderr
-        ann.pkn("move", words, "--to", "private", "--yes")
+        ann.pkn("move", talk, "--to", "private", "--yes")
         done = ann.run("retract", "talk.wav", "--yes")
         assert "the transcript 'talk.vtt' stays" in done.stdout + done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "named", [["talk.wav"], ["talk.wav", "talk.vtt"], ["talk.vtt", "talk.wav"]], ids=" ".join
+)
+def test_a_transcript_loses_readers_with_its_recording_and_gains_none(
+    tmp_path: Path, named: list[str]
+) -> None:
+    with running(ann := InsideNode("Ann", tmp_path), ben := InsideNode("Ben", tmp_path)):
+        trust_each_other(ann, ben)
+        ann.connect(ben)
+        for name, data in (("talk.wav", sound()), ("talk.vtt", VTT.encode())):
+            (tmp_path / name).write_bytes(data)
+            ann.pkn("publish", str(tmp_path / name), "--to", "trusted", "--folder", "talks")
+        settle_nodes()
+        assert len(ben.pkn("list")["items"]) == 2
+        ann.pkn("move", *named, "--to", "private", "--yes")
+        settle_nodes()
+        assert ben.pkn("list")["items"] == []
+        assert [one["title"] for one in ann.pkn("show", "talk.wav")["transcripts"]] == ["talk.vtt"]
+        assert len(ann.pkn("list")["items"]) == 2
+        moved = ann.run("move", "talk.wav", "--to", "trusted", "--yes")
+        assert 'unless you move them too: "talk.vtt"' in moved.stdout + moved.stderr
+        settle_nodes()
+        assert [one["title"] for one in ben.pkn("list")["items"]] == ["talk.wav"]
 
 
 @pytest.mark.slow

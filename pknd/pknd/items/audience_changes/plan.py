@@ -2,6 +2,7 @@
 
 import sqlite3
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 from enum import Enum, auto
 
 from pkn_protocol.control.errors import ErrorCode
@@ -29,6 +30,7 @@ from pknd.items.contents.stored_findings import agreed_lines
 from pknd.items.deleting.losses import protected_versions
 from pknd.items.deleting.plans import has_other_authors
 from pknd.items.editing.copies import require_item_body
+from pknd.items.links.companion_files import companions_left_behind, is_transcript
 from pknd.items.links.tables import targets_in
 from pknd.items.links.titles import is_file_link, name_in_link
 from pknd.items.publishing.attachments import (
@@ -90,6 +92,7 @@ class ReplacedItem:
     page: MailPage | None = None  # The item is a mail, and the new readers get this page instead.
     stays_whole: bool = False  # The item is a mail, and the new readers get its file.
     shown_version: StoredRecord | None = None  # Of a withdrawn item: the newest version whose text is here.
+    is_companion: bool = False  # It is a transcript that goes with its recording, and no attachment.
 
     @property
     def version(self) -> StoredRecord:
@@ -237,6 +240,8 @@ def plan_audience_change(
             if cid not in {item_id, *(attachment.id for attachment in attachments)}
         ]
         attachments += _plan_circle_attachments(db, state, other_links, new_audience, erased_ids)
+    if not is_audience_wider:
+        attachments += _plan_transcripts(db, [item, *attachments], new_audience, people)
     moving_items = (
         {folder_item.item for folder_item in folder.items}
         if folder is not None and not request.keep
@@ -464,6 +469,26 @@ def _plan_attachments(
                 _plan_replacement(db, attachment.stored, new_audience, fate, is_attachment=True)
             )
     return attachments
+
+
+def _plan_transcripts(
+    db: sqlite3.Connection, replaced: Sequence[ReplacedItem], new_audience: str, people: PeopleView
+) -> list[ReplacedItem]:
+    """Choose the user's transcripts of the recordings that readers lose, since these have the same words."""
+    withdrawn = [one.version for one in replaced if one.fate is OriginalFate.RETRACTED]
+    replaced_ids = {one.id for one in replaced}
+    transcripts = []
+    for file in filter(is_transcript, companions_left_behind(db, withdrawn)):
+        state = state_of(db, file.record.item_id)
+        if (
+            state.item in replaced_ids
+            or not is_own(state, people.me)
+            or protected_versions(db, state, people)
+        ):
+            continue
+        if (fate := _decide_fate_of_original(db, file, new_audience, people)) is OriginalFate.RETRACTED:
+            transcripts.append(replace(_plan_replacement(db, file, new_audience, fate), is_companion=True))
+    return transcripts
 
 
 def _check_excerpt_origin(

@@ -432,6 +432,8 @@ class AudienceChanger:
             draft = as_mail_page(draft, replaced.page, require_item_body(replaced.version), replaced.fate)
         elif replaced.stays_whole:
             draft = replace(draft, parsed=replace(draft.parsed, stays_whole=True))
+        if replaced.is_companion:
+            return draft.with_fields(path=plan.path)
         if replaced is not plan.item:
             return replace(draft, is_attached=True).with_fields(handle=None)
         targets = {href: new_ids.get(Cid(target), target) for href, target in plan.targets.items()}

@@ -506,7 +506,7 @@ def _describe_attachments(
         for attachment in plan.attachments
         if attachment.fate in (OriginalFate.NOTICE, OriginalFate.RETRACTED)
     ]:
-        yield f"attachments that go along: {_format_titles(moved_files)}"
+        yield f"files that go along: {_format_titles(moved_files)}"
     if copied_files := [
         attachment.version
         for attachment in plan.attachments
