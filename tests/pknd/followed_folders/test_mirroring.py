@@ -5,6 +5,7 @@
 
 import os
 import random
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -287,3 +288,13 @@ async def test_renamings_in_an_upload_at_the_top_double_nothing(
     assert {title: [item.item for item in copies] for title, copies in found.items()} == uploaded
     oak = await anna.daemon.items.service.show(uploaded["Oak"][0], fetch=False, timeout_s=0)
     assert f"{oak.folder}/{oak.name}"[1:] in files
+
+
+@pytest.mark.slow
+async def test_an_uploaded_folder_takes_no_page_from_another(anna: Inside, browser: Browser) -> None:
+    await anna.daemon.social.circles.create("aero", CircleRequest(()))
+    beds = {f"beds/{name}.md": note(name) for name in "ABCD"}
+    for files in (beds, {"forms/Oak.md": note("Oak")}, beds | {"beds/Oak.md": note("Oak")}):
+        await confirm(browser, (await drop(browser, "circle=aero", files))[0])
+    show = partial(anna.daemon.items.service.show, fetch=False, timeout_s=0)
+    assert "/forms" in [(await show(oak.item)).folder for oak in (await items(anna))["Oak"]]

@@ -12,7 +12,7 @@ from pathlib import Path
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.paths import trail
+from pkn_protocol.records.paths import TOP, trail
 from pknd.base.errors import DomainError
 from pknd.importing.scan import ImportScan
 from pknd.items.contents.payloads import possible_sizes
@@ -70,15 +70,21 @@ class UploadMatcher(FileMatcher):
         """Yield the items that earlier uploads may have brought to this place."""
         common_folder = posixpath.commonpath(self._folders.values())
         own_tops = set(map(_top_folder, self._folders.values()))
-        open_names = {path.name for path in self._open_files}
         rows_by_top = defaultdict[str, list[tuple[Cid, str, str]]](list)
         for row in items_without_file(self._db, self._upload_audience):
             rows_by_top[_top_folder(row[1])].append(row)
+        new_tops = own_tops - {TOP, *rows_by_top} if common_folder == TOP else set()
+        names_in_new_tops = {
+            path.name
+            for path in self._open_files
+            if _top_folder(self._folders[self._numbers[path]]) in new_tops
+        }
         # No file lies below a file, so these count as missing.
         nowhere = next(iter(self._numbers))
         for top, rows in rows_by_top.items():
-            # Another folder at the top of the tree comes from elsewhere, unless most of its files are here.
-            is_renamed = top not in own_tops and 2 * sum(name in open_names for *_, name in rows) > len(rows)
+            # Another top folder comes from elsewhere, unless a new one has most of its files.
+            moved_count = sum(name in names_in_new_tops for *_, name in rows)
+            is_renamed = top not in (TOP, *own_tops) and 2 * moved_count > len(rows)
             for item, folder, name in rows:
                 is_own = top in own_tops and common_folder in trail(folder)
                 if (is_own or is_renamed) and (current := current_version(self._db, item)):
