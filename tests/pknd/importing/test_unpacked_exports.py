@@ -54,7 +54,9 @@ async def test_notions_private_rows_and_their_titles_stay_private(anna, tmp_path
 @pytest.mark.slow
 async def test_no_reader_gets_what_notion_may_have_computed_from_a_private_row(anna, tmp_path):
     relation = f"Kim (Reviews%20{REVIEWS}/Kim%20{KIM}.md)"
-    view = f'<td class="cell-title"><a href="Tasks%20{TASKS}/Fire%20{FIRE}.md">Fire</a></td><td>77123</td>'
+    link = f'<a href="Tasks%20{TASKS}/Fire%20{FIRE}.md">Fire</a>'
+    view = f'<tr><th>Cost</th><th>Name</th></tr><tr><td>77123</td><td class="cell-title">{link}</td></tr>'
+    typed = f"| Task | Day |\n| --- | --- |\n| [Fire](Tasks%20{TASKS}/Fire%20{FIRE}.md) | Monday |\n"
     files = {
         f"Reviews {REVIEWS}.csv": "Name,Pay\nKim,77123\n",
         f"Reviews {REVIEWS}/Kim {KIM}.md": "# Kim\n\nPay: 77123\n\n#private\n",
@@ -62,7 +64,8 @@ async def test_no_reader_gets_what_notion_may_have_computed_from_a_private_row(a
         f"Tasks {TASKS}/Fire {FIRE}.md": f"# Fire\n\nStaff: {relation}\nCost: 77123\nTags: lazy\n\nSoon.\n",
         f"Tasks {TASKS}/Sweep {SWEEP}.md": "# Sweep\n\nCost: 450\n",
         f"News {NEWS}.html": '<h1 class="page-title">News</h1><div class="page-body"><table>'
-        f"<tr><th>Name</th><th>Cost</th></tr><tr>{view}</tr></table></div>",
+        f"{view}</table></div>",
+        f"Week {'5' * 32}.md": f"# Week\n\n{typed}",
     }
     await imported(anna, write(tmp_path, {"notion.zip": zipped(files)}) / "notion.zip")
     shared = {
@@ -75,6 +78,7 @@ async def test_no_reader_gets_what_notion_may_have_computed_from_a_private_row(a
     assert "77123" not in words and "lazy" not in words and "Kim" not in words
     assert "450" in shared["Tasks"].text and "Soon." in shared["Fire"].text and "Fire" in shared["News"].text
     assert "77123" in str(shared["Fire"].properties)
+    assert "Monday" in shared["Week"].text
 
 
 def test_a_table_in_notions_html_keeps_its_page_private(tmp_path):

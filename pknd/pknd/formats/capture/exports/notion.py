@@ -314,14 +314,22 @@ class _WorkspaceWriter:
             self._out.omissions.add(_PRIVATE_ROW_LINK_OMISSION, PurePosixPath(path).stem)
             return _PRIVATE_MARK
 
-        def hide(line: str) -> str:
-            title, *values = _split_row(line)
-            is_related = any(map(self._has_private_relation, _link_targets_in(title, path)))
+        def find_related_title(cells: list[str]) -> int | None:
+            """Find the title's column, if the cells are those of a row with a relation to a private page."""
+            targets = [_link_targets_in(cell, path) for cell in cells]
+            for column, rows in enumerate(targets):
+                for row in filter(self._has_private_relation, rows):
+                    if path in self._pages_showing_row.get(row, ()) or (is_database and column == 0):
+                        return column
             # A row of a CSV file may have no page.
-            if is_database and not self._private_titles.keys().isdisjoint(_link_targets_in(line, path)):
-                is_related = True
-            if is_related and line.startswith("| "):
-                line = table_row([title, *(value and _PRIVATE_MARK for value in values)]).rstrip()
+            return 0 if is_database and any(rows & self._private_titles.keys() for rows in targets) else None
+
+        def hide(line: str) -> str:
+            cells = _split_row(line)
+            if line.startswith("| ") and (column := find_related_title(cells)) is not None:
+                hidden = [cell and _PRIVATE_MARK for cell in cells]
+                hidden[column] = cells[column]
+                line = table_row(hidden).rstrip()
             return _MARKDOWN_LINK.sub(hide_title, line)
 
         if self._has_private_relation(path):
