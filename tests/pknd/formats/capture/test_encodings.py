@@ -247,3 +247,9 @@ def test_a_converted_file_declares_utf8(tmp_path: Path, name: str, head: str, en
     body = f"<p>{RUSSIAN} charset=koi8-r</p>"
     (tmp_path / name).write_bytes((head.format(encoding) + body).encode(encoding))
     assert capture_file(tmp_path / name).data == (head.format("utf-8") + body).encode()
+
+
+def test_a_converted_note_keeps_the_declaration_that_it_quotes(tmp_path: Path) -> None:
+    text = f'<p align="center">{RUSSIAN}</p>\n\n    <meta charset="koi8-r">\n'
+    (tmp_path / "a.md").write_bytes(text.encode("utf-16"))
+    assert capture_file(tmp_path / "a.md").data == text.encode()

@@ -411,7 +411,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
     if (encoding := _encoding_of(data)) is not None:
         # Programs that crashed, and some exports, leave zeros in a text.
         text = data.decode(encoding, "replace").replace("\0", "")
-        parsed = _keep_protections(_parse_text(path, _declare_utf8(text)), path, data)
+        parsed = _keep_protections(_parse_text(path, _declare_utf8(path, text)), path, data)
         return replace(parsed, is_converted=True, warnings=(*parsed.warnings, guess_notice(encoding)))
     name = utf8_file_name(path)
     parsed = ParsedContent(
@@ -428,9 +428,9 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
     return _keep_protections(parsed, path, data)
 
 
-def _declare_utf8(text: str) -> str:
+def _declare_utf8(path: Path, text: str) -> str:
     """Correct the charset that a converted HTML or XML file declares, which other programs would believe."""
-    if not text.lstrip().startswith("<"):
+    if not (text.startswith("<?xml") or text_format(path.name, text).media_type == "text/html"):
         return text
     head = _CHARSET_DECLARATION.sub(r"\1utf-8", text[:HEAD_BYTES])
     return head + text[HEAD_BYTES:]
