@@ -476,15 +476,11 @@ def _plan_transcripts(
 ) -> list[ReplacedItem]:
     """Choose the user's transcripts of the recordings that readers lose, since these have the same words."""
     withdrawn = [one.version for one in replaced if one.fate is OriginalFate.RETRACTED]
-    replaced_ids = {one.id for one in replaced}
     transcripts = []
     for file in filter(is_transcript, companions_left_behind(db, withdrawn)):
         state = state_of(db, file.record.item_id)
-        if (
-            state.item in replaced_ids
-            or not is_own(state, people.me)
-            or protected_versions(db, state, people)
-        ):
+        # An attached one has the readers of its notes.
+        if state.is_attached or not is_own(state, people.me) or protected_versions(db, state, people):
             continue
         if (fate := _decide_fate_of_original(db, file, new_audience, people)) is OriginalFate.RETRACTED:
             transcripts.append(replace(_plan_replacement(db, file, new_audience, fate), is_companion=True))

@@ -61,6 +61,7 @@ from pknd.items.deleting.service import DeletionService
 from pknd.items.editing.copies import draft_copy, load_content, replace_item_ids, require_item_body
 from pknd.items.editing.filing import save_folder_settings
 from pknd.items.editing.item_service import ItemService
+from pknd.items.links.companion_files import is_recording
 from pknd.items.links.targets import hrefs_of, item_id_in_link
 from pknd.items.publishing.consent import current_consent
 from pknd.items.publishing.drafts import content_warnings
@@ -433,7 +434,8 @@ class AudienceChanger:
         elif replaced.stays_whole:
             draft = replace(draft, parsed=replace(draft.parsed, stays_whole=True))
         if replaced.is_companion:
-            return draft.with_fields(path=plan.path)
+            # It stays beside its recording, which as a note's attachment keeps its folder.
+            return draft.with_fields(path=plan.path) if is_recording(plan.item.version) else draft
         if replaced is not plan.item:
             return replace(draft, is_attached=True).with_fields(handle=None)
         targets = {href: new_ids.get(Cid(target), target) for href, target in plan.targets.items()}
