@@ -106,20 +106,28 @@ class _BackupSeries:
         usage = shutil.disk_usage(self._folder)
         # Some mounts report no size at all.
         if usage.total and usage.free < needed_bytes:
-            self._free(needed_bytes - usage.free)
+            self._free(needed_bytes - usage.free, self._list_spare())
 
     def make_room_under_quota(self, random_bytes: Callable[[int], bytes], progress: Progress) -> bool:
         """Delete old backups on a drive that is full, although it reports enough room."""
         usage = shutil.disk_usage(self._folder)
-        if usage.total and usage.free < self._needed_bytes:
+        spare = self._list_spare()
+        if not spare or (usage.total and usage.free < self._needed_bytes):
             return False
         try:
             room = self._measure_room(random_bytes(_PROBE_CHUNK_BYTES), progress)
-            self.delete_unfinished()
         except OSError as error:
             raise explain_drive_error(error, self._folder, self._needed_bytes) from error
-        # A drive that takes nothing may be any amount over its quota.
-        return room > 0 and self._free(self._needed_bytes - room)
+        finally:
+            # The next attempt tries again, and reports a failure.
+            with suppress(OSError):
+                self.delete_unfinished()
+        if not room:
+            # The drive may be any amount over its quota, so risk only the past week's backups.
+            spare = [
+                backup for backup in spare if self._now // _DAY_MS - self._day_of(backup) < RECENT_BACKUPS
+            ]
+        return self._free(self._needed_bytes - room, spare)
 
     def _measure_room(self, chunk: bytes, progress: Progress) -> int:
         """Fill the drive with files of halving sizes, and return how many bytes it has taken.
@@ -143,9 +151,9 @@ class _BackupSeries:
                     raise
         return room
 
-    def _free(self, wanted_bytes: int) -> bool:
+    def _free(self, wanted_bytes: int, spare: Collection[Path]) -> bool:
         """Delete spare backups, and tell whether that was done. None goes if all are too few."""
-        sizes = {backup: backup.stat().st_size for backup in self._list_spare()}
+        sizes = {backup: backup.stat().st_size for backup in spare}
         if not sizes or sum(sizes.values()) < wanted_bytes:
             return False
         for backup, backup_bytes in sizes.items():

@@ -131,6 +131,31 @@ def test_an_import_skips_backups_under_any_name(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+async def test_a_quota_without_any_room_costs_only_recent_backups(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, drive = Inside("Anna", tmp_path), tmp_path / "drive"
+    async with anna.running():
+        pass
+    old, *recent = (back_up_night(anna, day) for day in (0, 20, 21, 22))
+    for backup in (old, *recent):
+        os.truncate(backup, 2 * backup.stat().st_size)  # So that one makes enough room.
+    quota = bytes_in(drive)
+
+    def sync(descriptor: int) -> None:
+        if stat.S_ISREG(os.fstat(descriptor).st_mode) and bytes_in(drive) > quota:
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(system, "sync_file", sync)
+    newest = back_up_night(anna, 23)
+    quota = 0
+    for _ in range(3):
+        with pytest.raises(DomainError, match="is full"):
+            back_up_night(anna, 24)
+    assert {old, newest} <= set(drive.iterdir()) <= {old, newest, *recent}
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("reports_room", [False, True], ids=["disk", "quota"])
 async def test_a_full_drive_loses_old_backups_but_never_the_last(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reports_room: bool
