@@ -57,12 +57,16 @@ def find_team(
         link = read_invitation(saved.invitation)
         circles = [*known_circles, *(opened.letter.circle for opened in letters)]
         return next((circle for circle in circles if pin_of(link.secret, circle) == link.pin), None)
+    # Anybody who can write there could invent a team or a name, but cannot forge the user's letter.
+    own_circles = {opened.letter.circle for opened in letters if opened.cover.author == me}
+    letters = [
+        opened for opened in letters if opened.cover.author == me or opened.letter.circle not in own_circles
+    ]
     named_circles = {opened.letter.circle for opened in letters if _has_name(opened.letter, saved.name)}
     matching = sorted(
         (opened for opened in letters if opened.letter.circle in named_circles),
         key=lambda opened: opened.cover.time,
     )
-    # Anybody who can write there could invent a team of that name, but cannot forge the user's letter.
     own_letters = [opened for opened in matching if opened.cover.author == me]
     # A founder's teams share a name only if the earlier one was deleted.
     circles = [opened.letter.circle for opened in own_letters or matching]

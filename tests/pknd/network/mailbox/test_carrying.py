@@ -1,16 +1,22 @@
 """All that a mailbox carries between daemons that never meet."""
 
 from pathlib import Path
+from unittest.mock import ANY
 
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.sign_offs import AskRequest, SignRequest
-from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.mailbox.bodies import Letter
+from pkn_protocol.mailbox.files import Cover
+from pkn_protocol.records.ids import AuthorId, parse_cid
 from pknd.base.version import PEER_AGENT
+from pknd.network.mailbox.letters import OpenedLetter
+from pknd.network.mailbox.membership import find_team
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.disputes import people_refusing_changes
+from pknd.storage.store.social.mailboxes import SavedMailbox
 from tests.support.apart import Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused, text_of
 from tests.support.inside import Inside
@@ -115,6 +121,24 @@ async def test_a_recovered_home_finds_its_team_by_the_present_name(tmp_path: Pat
     async with awake(new) as daemon:
         await daemon.network.mailboxes.use(name, str(team.drive))
         assert readable(new) == {"Handbook"}
+
+
+async def test_a_strangers_letter_does_not_rename_the_users_team(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running() as daemon:
+        await daemon.social.circles.create(CIRCLE, CircleRequest())
+        await daemon.social.circles.rename(CIRCLE, CircleRequest(name="flight"))
+        [circle] = daemon.social.people.view.teams
+        renaming = [block for row in rows(anna, "SELECT device, block FROM circle_change") for block in row]
+        me, device = anna.env.keys.author, anna.env.keys.device
+
+    def letter(author: AuthorId, changes: list[bytes]) -> OpenedLetter:
+        return OpenedLetter(ANY, Cover(b"", author, device, 0), Letter(circle, changes), {})
+
+    saved = SavedMailbox(1, "drive", 0, name="flight")
+    forged = letter(AuthorId(bytes(32)), renaming)
+    assert find_team(saved, [], [forged], me) == circle
+    assert find_team(saved, [], [forged, letter(me, [])], me) is None
 
 
 @pytest.mark.long
