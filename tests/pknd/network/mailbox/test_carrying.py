@@ -1,6 +1,7 @@
 """All that a mailbox carries between daemons that never meet."""
 
 from pathlib import Path
+from typing import Any
 from unittest.mock import ANY
 
 import pytest
@@ -132,7 +133,7 @@ async def test_a_strangers_letter_does_not_rename_the_users_team(tmp_path: Path)
         renaming = [block for row in rows(anna, "SELECT device, block FROM circle_change") for block in row]
         me, device = anna.env.keys.author, anna.env.keys.device
 
-    def letter(author: AuthorId, changes: list[bytes]) -> OpenedLetter:
+    def letter(author: AuthorId, changes: list[Any]) -> OpenedLetter:
         return OpenedLetter(ANY, Cover(b"", author, device, 0), Letter(circle, changes), {})
 
     saved = SavedMailbox(1, "drive", 0, name="flight")
