@@ -30,6 +30,7 @@ from pkn_protocol.control.references import VERSION_MARK
 _LABEL_BY_HIDING_REASON = {
     "stranger": "hidden: by a stranger",
     "not-author": "hidden: by a person who may not edit it",
+    "earlier-team": "hidden: written for an earlier team",
     "late": "hidden: it missed an erasure",
     "newer": "hidden: written by a newer pkn",
 }

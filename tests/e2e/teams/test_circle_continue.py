@@ -10,6 +10,7 @@ from pkn_protocol.control.circles import Circle, CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest, RetractOptions
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.teams import continuations
@@ -227,6 +228,9 @@ async def test_the_old_teams_later_edit_stays_out_of_a_continuation(team: Team) 
         await items.edit(handbook, EditRequest(text="# Handbook\n\nSecret.\n\nMore.\n", base=secret.id))
     with pytest.raises(DomainError, match="an earlier team of this name"):
         await items.edit(secret.id, EditRequest(restore=True))
+    with pytest.raises(DomainError, match="an earlier team of this name"):
+        await chiara.daemon.items.editing.merge(handbook, MergeRequest((secret.id,)), timeout_s=1)
+    assert [version.hidden for version in (await items.history(handbook)).versions] == ["earlier-team", None]
     await items.edit(handbook, EditRequest(title="Manual"))
     await settle()
     assert titles(bruno) == titles(chiara) == {"Manual"}
@@ -235,6 +239,31 @@ async def test_the_old_teams_later_edit_stays_out_of_a_continuation(team: Team) 
     await settle()
     assert titles(chiara) == {"Handbook"}
     assert "Secret" in str(await text_of(chiara.daemon, handbook))
+
+
+@pytest.mark.parametrize("was_linked", [True, False], ids=["off", "new"])
+async def test_a_machine_that_missed_the_split_passes_on_no_later_edit(team: Team, was_linked: bool) -> None:
+    anna, bruno, chiara, handbook, annas = team
+    laptop = another_machine(chiara)
+    if was_linked:
+        await join(laptop, chiara)
+        async with laptop.running():
+            await settle()
+    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
+    await anna.daemon.items.service.edit(handbook, EditRequest(text="# Handbook\n\nSecret.\n"))
+    await settle()
+    await annas.aclose()
+    await bruno.daemon.social.circles.continue_circle("aero", YES)
+    await admit(bruno, chiara, yes=True)
+    await bruno.daemon.items.service.edit(handbook, EditRequest(text="# Handbook\n\nOurs.\n"))
+    await settle()
+    if not was_linked:
+        await join(laptop, chiara)
+    async with laptop.running():
+        await settle()
+        await laptop.daemon.items.service.edit(handbook, EditRequest(title="Manual"))
+        await settle()
+        assert await text_of(bruno.daemon, handbook) == "# Manual\n\nOurs.\n"
 
 
 async def test_a_page_of_a_left_continuation_does_not_stop_an_erasure_of_words(team: Team) -> None:

@@ -29,7 +29,7 @@ from pknd.items.references import exact_ref, find_item, find_record
 from pknd.items.versions.editors import check_may_edit, check_not_late
 from pknd.items.versions.item_text import load_versions, read_merged_text
 from pknd.items.versions.missed_moves import MissedMove, find_missed_move
-from pknd.items.versions.successors import find_replaced_ids, kind_after_edit
+from pknd.items.versions.successors import check_written_for_present_team, find_replaced_ids, kind_after_edit
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -97,6 +97,8 @@ def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view
         candidates = {version.record.id: version for version in (*current_versions, *missed_move.edits)}
     for version in candidates.values():
         check_not_late(state, version.record)
+        if version.record.audience == target.record.audience:
+            check_written_for_present_team(db, version)
     other_item_versions = [version for version in candidates.values() if version.record.item_id != item]
     history = recent_history(db, item)
     ancestry: Ancestry[Cid] = history

@@ -9,10 +9,9 @@ from pathlib import Path
 
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.control.items import EditRequest, Published, Version
 from pkn_protocol.control.pages import Changes, CutRequest, Merged, MergeRequest
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
@@ -216,21 +215,21 @@ class EditingService:
     ) -> Changes:
         """Compare two versions of an item. By default, compare the current one with the one before."""
 
-        def find(db: sqlite3.Connection) -> tuple[StoredRecord, StoredRecord, dict[Cid, int], ItemState]:
+        def find(db: sqlite3.Connection) -> tuple[StoredRecord, StoredRecord, list[Version]]:
             head_version = find_item(db, ref)
             new = head_version if after is None else find_version(db, head_version, after)
             old = find_previous_version(db, new) if before is None else find_version(db, head_version, before)
-            numbers = {version.record.id: version_number(db, version.record) for version in (old, new)}
-            return old, new, numbers, state_of(db, head_version.record.item_id)
+            state = state_of(db, head_version.record.item_id)
+            descriptions = [
+                describe_version(db, version, version_number(db, version.record), state, self._people.view)
+                for version in (old, new)
+            ]
+            return old, new, descriptions
 
-        old, new, numbers_by_version, state = await self._env.store.read(find)
+        old, new, descriptions = await self._env.store.read(find)
         texts = VersionTextLoader(self._env, self._items.contents, timeout_s, fetch=fetch)
         old_text = await texts.load(old)
         new_text = await texts.load(new)
-        descriptions = [
-            describe_version(version, numbers_by_version[version.record.id], state, self._people.view)
-            for version in (old, new)
-        ]
         names = tuple(f"version {description.number}" for description in descriptions)
         diff = await compare_in_thread(partial(unified_diff, old_text, new_text, (names[0], names[1])))
         tags = [

@@ -18,6 +18,7 @@ from pknd.storage.store.records.items.own_trash import items_before_trash
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import VersionIds, count_versions, numbered_versions
 from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.social.teams import rival_epoch_tags
 
 
 def read_history(
@@ -42,13 +43,15 @@ def read_history(
     state = state_of(db, item)
     concealed = [version for version in load_versions(db, state.late_versions) if is_concealed(db, version)]
     descriptions = (
-        replace(describe_version(stored, number, state, view), suggested_by=suggesters.get(stored.record.id))
+        replace(
+            describe_version(db, stored, number, state, view), suggested_by=suggesters.get(stored.record.id)
+        )
         for number, stored in numbered
         if stored not in concealed
     )
     is_last_page = not page or page * PAGE_LENGTH >= total
     before_trash = (
-        describe_version(stored, number, state_of(db, old), view)
+        describe_version(db, stored, number, state_of(db, old), view)
         for old in (items_before_trash(db, item) if is_last_page else ())
         for number, stored in numbered_versions(db, old)
         if not is_move_notice(stored.record)
@@ -56,7 +59,9 @@ def read_history(
     return History(cid_text(item), tuple(descriptions), total - len(concealed), tuple(before_trash))
 
 
-def describe_version(stored: StoredRecord, number: int, state: ItemState, view: PeopleView) -> Version:
+def describe_version(
+    db: sqlite3.Connection, stored: StoredRecord, number: int, state: ItemState, view: PeopleView
+) -> Version:
     record = stored.record
     item = stored.record.body
     if not isinstance(item, Item):
@@ -77,18 +82,21 @@ def describe_version(stored: StoredRecord, number: int, state: ItemState, view: 
         # The first version's id is also the item's id, which as a reference means the newest version.
         ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
-        hidden=None if stored.shown else _why_hidden(record, state, view),
+        hidden=None if stored.shown else _why_hidden(db, stored, state, view),
         writers=tuple(
             Contributor(*identify_person(view, writer), own=writer == view.me) for writer in item.writers
         ),
     )
 
 
-def _why_hidden(record: Record, state: ItemState, view: PeopleView) -> str:
+def _why_hidden(db: sqlite3.Connection, stored: StoredRecord, state: ItemState, view: PeopleView) -> str:
+    record = stored.record
     if record.id in state.late_versions:
         return "late"
     if not record.understood:
         return "newer"
+    if stored.scope in rival_epoch_tags(db, record.audience or ""):
+        return "earlier-team"
     is_author_known = record.author in view.distances or record.author in view.members(record.audience or "")
     return "not-author" if is_author_known else "stranger"
 

@@ -80,22 +80,27 @@ def rival_epoch_tags(db: sqlite3.Connection, audience: str) -> set[bytes]:
     roots = db.execute(query, (audience,)).fetchall()
     if not roots or (circle := known_circle(db, audience)) is None:
         return set()
-    tags = {tag for (root,) in roots if (team := team_from_root(db, audience, root)) for tag in team.epochs}
-    if isinstance(circle, LogCircle) and (original := team_from_root(db, audience, ORIGINAL)) is not None:
-        tags.update(_list_tags_after_split(original, circle))
+    other_teams = (team_from_root(db, audience, root) for (root,) in roots if root != circle.root)
+    tags = {tag for team in other_teams if team for tag in team.epochs}
+    if isinstance(circle, LogCircle) and circle.root != ORIGINAL:
+        # A device that missed the split gets the original's keys from another device, but not its log.
+        tags.update(_stored_tags(db, audience) - _list_tags_before_split(db, circle))
     return tags - present_epoch_tags(circle)
 
 
-def _list_tags_after_split(original: LogCircle, continuation: LogCircle) -> set[bytes]:
-    """List the original's epochs that precede none of those which the continuation has taken over.
+def _list_tags_before_split(db: sqlite3.Connection, continuation: LogCircle) -> set[bytes]:
+    """List the original's epochs that are known to precede one which the continuation has taken over.
 
-    The earlier ones are the team's own past, even if the continuation's founder cannot read them.
+    They are the team's own past, even if the continuation's founder cannot read them.
     """
+    if (original := team_from_root(db, continuation.id, ORIGINAL)) is None:
+        rostered = rostered_circles(db).get(continuation.id)
+        return set(rostered.epochs if rostered else ())
     common_keys = [key for tag, key in original.epochs.items() if tag in continuation.epochs]
     return {
         tag
         for tag, key in original.epochs.items()
-        if not any(common_key == key or original.log.knows(common_key, key) for common_key in common_keys)
+        if any(original.log.knows(common_key, key) for common_key in common_keys)
     }
 
 
@@ -229,9 +234,13 @@ def add_secret(db: sqlite3.Connection, log: ChangeLog, change: Cid, secret: byte
         key = EpochKey(secret)
     else:
         return False
+    is_new = db.execute("SELECT 1 FROM circle_key WHERE change = ?", (change,)).fetchone() is None
     db.execute("INSERT OR REPLACE INTO circle_key VALUES (?, ?, ?)", (change, key.tag, secret))
     if db.execute("SELECT 1 FROM epoch WHERE tag = ?", (key.tag,)).fetchone() is None:
         add_epoch(db, key, founder, log.circle, now=now, current=False)
+    elif is_new and log.root != ORIGINAL and isinstance(act, Key):
+        # The key came from another device before its change, and counted as a rival's until now.
+        _mark_items_stale(db, log.circle)
     return True
 
 
@@ -262,9 +271,13 @@ def _is_snapshot_valid(db: sqlite3.Connection, snapshot: _TeamSnapshot) -> bool:
     return tuple(row) == (snapshot.row_count, snapshot.stamp)
 
 
+def _stored_tags(db: sqlite3.Connection, circle: str) -> set[bytes]:
+    return {tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE circle = ?", (circle,))}
+
+
 def _stored_epochs(db: sqlite3.Connection, log: ChangeLog) -> dict[bytes, Cid]:
     # An `epoch` change may name any tag, and must not make members give away the key of another circle.
-    circle_tags = {tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE circle = ?", (log.circle,))}
+    circle_tags = _stored_tags(db, log.circle)
     tag_by_change = dict(db.execute("SELECT change, tag FROM circle_key JOIN epoch USING (tag)"))
     old_epochs = {
         act.tag: change.id
