@@ -34,7 +34,6 @@ from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.capture.traces.removal import is_cleanable
 from pknd.formats.media.pages.mails import mail_as_section
 from pknd.formats.media.reader import MediaReader
-from pknd.items.contents.inline_photos import SVG
 from pknd.items.contents.payloads import retains_location
 from pknd.items.editing.copies import load_mail
 from pknd.items.links.mentions import without_petnames
@@ -358,7 +357,7 @@ class NoteAnswers:
             cid_text(file.item_id),
             body_of(file).title,
             sizes[picture.rowid],
-            media_type == SVG or is_cleanable(data),
+            is_cleanable(data),
         )
 
 
