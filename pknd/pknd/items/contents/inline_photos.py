@@ -13,11 +13,14 @@ from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.parsed_content import MAX_NOTE_BYTES, ParsedContent
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.pictures import PNG_SIGNATURE
-from pknd.formats.capture.traces.removal import may_reveal_location, strip_camera_metadata
+from pknd.formats.capture.traces.removal import is_gif_without_xmp, may_reveal_location, strip_camera_metadata
 
 SVG = "image/svg+xml"
+_LICENCE = r'cc:license\b(?!\s++rdf:resource="")|dc:rights\b'
+"""A description with a licence stays, since the licence may demand the author's name."""
 _SVG_PART = lazy_pattern(
-    r"<(?P<element>rdf:RDF|x:xmpmeta)\b(?:[^<]++|<(?!/?(?P=element)\b))*+</(?P=element)\s*+>"
+    rf"<rdf:RDF\b(?:[^<]++|<(?!/?rdf:RDF\b|{_LICENCE}))*+</rdf:RDF\s*+>"
+    r"|<x:xmpmeta\b(?:[^<]++|<(?!/?x:xmpmeta\b))*+</x:xmpmeta\s*+>"
     r"""|\b(?:sodipodi:(?:docname|docbase|absref)|inkscape:export-filename)=(?:"[^"<]*+"|'[^'<]*+')"""
 )
 """The author, and the paths that Inkscape notes. `<metadata>` itself may hold an editor's scene."""
@@ -59,6 +62,7 @@ def has_inline_location(text: str) -> bool:
     return any(
         may_reveal_location(reader_of(photo), len(photo)) or _strip_and_pad(photo) != photo
         for photo in map(_without_program_name, photos)
+        if not is_gif_without_xmp(reader_of(photo), len(photo))
     )
 
 

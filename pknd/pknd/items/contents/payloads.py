@@ -1,9 +1,10 @@
 """Splitting of an item's content (its payload) into blocks, encrypted unless the item is public."""
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import Cid, raw_cid
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import (
@@ -22,6 +23,7 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.traces.changes import ReadAt, join_pieces, reader_of
 from pknd.formats.capture.traces.removal import may_reveal_location, plan_cleaning
+from pknd.formats.capture.traces.tiff import is_tiff
 from pknd.items.contents.hidden_comments import strip_hidden_comments
 from pknd.items.contents.inline_photos import without_inline_metadata
 from pknd.items.contents.media_texts import open_content
@@ -53,7 +55,12 @@ def reuse_payload(version: Record) -> PlannedPayload:
 
 
 def plan_payload(
-    parsed: ParsedContent, key: bytes | None, *, keep_metadata: bool, files: BlockFiles | None = None
+    parsed: ParsedContent,
+    key: bytes | None,
+    *,
+    keep_metadata: bool,
+    files: BlockFiles | None = None,
+    location_only: bool = False,
 ) -> PlannedPayload | None:
     """Split content into hashed blocks, encrypted with `key`. Return None if there is no content. Blocking.
 
@@ -63,12 +70,16 @@ def plan_payload(
     Raises:
         DomainError: the file cannot be read, changed while it was read, or does not fit on the disk.
     """
+
+    def plan_pieces(read: ReadAt, size: int) -> Sequence[Piece]:
+        return () if keep_metadata else plan_cleaning(read, size, location_only=location_only).pieces
+
     if parsed.path is not None:
-        return _plan_file(parsed.path, parsed.media_type, key, keep_metadata=keep_metadata, files=files)
+        return _plan_file(parsed.path, parsed.media_type, key, plan_pieces, files)
     if parsed.data is None:
         return None
     read = reader_of(parsed.data)
-    pieces = () if keep_metadata else plan_cleaning(read, len(parsed.data)).pieces
+    pieces = plan_pieces(read, len(parsed.data))
     removed = find_removed_parts(pieces, read, len(parsed.data))
     data = join_pieces(pieces, read) if pieces else parsed.data
     leaves = cut(data, key=key)
@@ -83,20 +94,32 @@ def is_content_of(parsed: ParsedContent, payload: Payload, *, verbatim: bool) ->
     try:
         # Unless `verbatim` is set, camera metadata and hidden comments do not count.
         content = parsed if verbatim else without_inline_metadata(strip_hidden_comments(parsed)[0])
-        # Encrypted under the same key, the same content has the same id.
-        plan = plan_payload(content, payload.key, keep_metadata=verbatim)
     except CaptureError:
         return False
-    return plan is not None and plan.payload.cid == payload.cid
+    return _find_removed_parts_for(content, payload, verbatim=verbatim) is not None
 
 
 def removed_parts_in_file(path: Path, payload: Payload) -> Sequence[RemovedPart] | None:
     """Return a file's camera metadata if the rest is the content `payload`, or else None. Blocking."""
+    file = ParsedContent(Kind.FILE, "", payload.type, path=path)
+    return _find_removed_parts_for(file, payload, verbatim=False)
+
+
+def _find_removed_parts_for(
+    parsed: ParsedContent, payload: Payload, *, verbatim: bool
+) -> Sequence[RemovedPart] | None:
     try:
-        plan = _plan_file(path, payload.type, payload.key, keep_metadata=False, files=None)
-    except CaptureError:
+        with open_content(parsed) as (read, _):
+            # A TIFF that 0.14.0 shared has lost less.
+            may_be_older = not verbatim and is_tiff(read(0, 4))
+        for location_only in (False, True) if may_be_older else (False,):
+            plan = plan_payload(parsed, payload.key, keep_metadata=verbatim, location_only=location_only)
+            # Encrypted under the same key, the same content has the same id.
+            if plan is not None and plan.payload.cid == payload.cid:
+                return plan.removed
+    except CaptureError, OSError:
         return None
-    return plan.removed if plan.payload.cid == payload.cid else None
+    return None
 
 
 def possible_sizes(parsed: ParsedContent) -> set[int]:
@@ -128,7 +151,11 @@ def retains_location(parsed: ParsedContent) -> bool:
 
 
 def _plan_file(
-    path: Path, media_type: str, key: bytes | None, *, keep_metadata: bool, files: BlockFiles | None
+    path: Path,
+    media_type: str,
+    key: bytes | None,
+    plan_pieces: Callable[[ReadAt, int], Sequence[Piece]],
+    files: BlockFiles | None,
 ) -> PlannedPayload:
     try:
         with open_regular(path) as file:
@@ -136,7 +163,7 @@ def _plan_file(
             stat_before = os.fstat(file.fileno())
             size = stat_before.st_size
             copy = None if files is None else StagedCopy(files, utf8_file_name(path), size)
-            pieces = () if keep_metadata else plan_cleaning(read, size).pieces
+            pieces = plan_pieces(read, size)
             removed = find_removed_parts(pieces, read, size)
             leaves = _read_leaves(read, pieces, key)
             sizes = copy.write(leaves) if copy else [(raw_cid(leaf), len(leaf)) for leaf in leaves]

@@ -1,5 +1,6 @@
 """Pictures and films lose the place where they were taken, and nothing that one sees."""
 
+import base64
 import os
 import struct
 import subprocess
@@ -11,8 +12,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 from PIL import Image, ImageOps, TiffImagePlugin
 
+from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.traces.changes import join_pieces, reader_of
-from pknd.formats.capture.traces.removal import may_reveal_location, plan_cleaning, strip_camera_metadata
+from pknd.formats.capture.traces.removal import (
+    has_camera_metadata,
+    may_reveal_location,
+    plan_cleaning,
+    strip_camera_metadata,
+)
+from pknd.items.contents.inline_photos import SVG, has_inline_location, strip_inline_metadata
+from pknd.items.contents.payloads import is_content_of, plan_payload, removed_parts_in_file
 from tests.support.photos import MAKER, NORTH_OF, PLACE, SIDEWAYS, photo
 
 LOCATION = "+52.5200+013.4050/"
@@ -66,18 +75,54 @@ def test_city_and_street_are_blanked_in_a_tiff() -> None:
     assert Image.open(BytesIO(clean)).tobytes() == Image.open(written).tobytes()
 
 
-@pytest.mark.parametrize("is_dng", [True, False])
-def test_a_raw_picture_loses_owner_and_serial_or_counts_as_uncleaned(is_dng: bool) -> None:
-    fields = {0x013B: "Zoe", 0x8769: {0xA431: "serial-4471", 0x927C: b"maker's note"}}
-    if is_dng:
+@pytest.mark.parametrize("kind", ["TIFF", "DNG", "NEF"])
+def test_a_raw_picture_loses_owner_and_serial_or_counts_as_uncleaned(kind: str) -> None:
+    fields: dict[int, object] = {0x013B: "Zoe", 0x8769: {0xA431: "serial-4471", 0x927C: b"maker's note"}}
+    if kind != "TIFF":
+        fields[0x014A] = 0
+    if kind == "DNG":
         fields[0xC612] = b"\1\4\0\0"
     written = BytesIO()
     Image.new("L", (64, 40), 7).save(written, "TIFF", tiffinfo=fields)
     data = written.getvalue()
     clean = strip_camera_metadata(data)
     assert all(word in data and word not in clean for word in (b"Zoe", b"serial-4471"))
-    assert (b"maker's note" in clean) is may_reveal_location(reader_of(data), len(data)) is not is_dng
+    assert (b"maker's note" in clean) is may_reveal_location(reader_of(data), len(data)) is (kind == "NEF")
     assert Image.open(BytesIO(clean)).tobytes() == Image.open(written).tobytes()
+
+
+def tiff_with_place(fields: dict[int, object]) -> bytes:
+    written = BytesIO()
+    Image.new("L", (64, 40), 7).save(written, "TIFF", tiffinfo={PLACE: {18: "Rostock"}, **fields})
+    return written.getvalue()
+
+
+def test_a_tiff_that_lost_only_its_place_still_matches_its_file(tmp_path: Path) -> None:
+    data = tiff_with_place({0x013B: "Zoe Quill", 0x8769: {0xA431: "serial-4471"}})
+    entry = struct.pack("<HHII", 18, 2, 8, data.index(b"Rostock"))
+    path = tmp_path / "pond.tif"
+    path.write_bytes(data.replace(entry, bytes(12)).replace(b"Rostock", bytes(7)))
+    stored = plan_payload(capture_file(path), None, keep_metadata=True)
+    assert stored is not None
+    path.write_bytes(data)
+    assert is_content_of(capture_file(path), stored.payload, verbatim=False)
+    parts = removed_parts_in_file(path, stored.payload) or ()
+    assert b"".join(part.data for part in parts) == entry + b"Rostock\0"
+    path.write_bytes(data.replace(b"Zoe", b"Ida"))
+    assert removed_parts_in_file(path, stored.payload) is None
+
+
+def test_a_tiff_without_its_exif_table_loses_its_place_all_the_same() -> None:
+    data = tiff_with_place({0x013B: "Zoe Quill", 0x8769: 1 << 30})
+    clean = strip_camera_metadata(data)
+    assert all(word in data and word not in clean for word in (b"Zoe", b"Rostock"))
+    assert may_reveal_location(reader_of(data), len(data))
+
+
+@pytest.mark.parametrize("licence", ["https://creativecommons.org/licenses/by/4.0/", ""])
+def test_a_drawing_keeps_its_author_only_with_a_licence(licence: str) -> None:
+    svg = f'<svg><rdf:RDF><dc:creator>Zoe</dc:creator><cc:license rdf:resource="{licence}"/></rdf:RDF></svg>'
+    assert strip_inline_metadata(svg, SVG).split() == (svg if licence else "<svg> </svg>").split()
 
 
 def test_a_gif_loses_comment_and_xmp_and_still_loops() -> None:
@@ -87,6 +132,12 @@ def test_a_gif_loses_comment_and_xmp_and_still_loops() -> None:
     first.save(commented, "GIF", save_all=True, append_images=[second], loop=0, comment="by Zoe")
     xmp = b"!\xff\x0bXMP DataXMP<x>Rostock</x>\1" + bytes(range(255, -1, -1)) + b"\0"
     assert strip_camera_metadata(commented.getvalue()[:-1] + xmp + b";") == plain.getvalue()
+    for extra in (b"", xmp):
+        data = commented.getvalue()[:-1] + extra + b";"
+        assert has_camera_metadata(reader_of(data), len(data)) is bool(extra)
+        assert has_inline_location(f"![](data:image/gif;base64,{base64.b64encode(data).decode()})") is bool(
+            extra
+        )
 
 
 def test_the_preview_in_a_raw_picture_loses_its_metadata() -> None:
@@ -174,6 +225,16 @@ def test_the_way_of_an_action_camera_is_blanked() -> None:
     assert b"trak" not in clean
     in_fragments = head + box(b"moov", telemetry([], 0), box(b"mvex")) + samples
     assert not plan_cleaning(reader_of(in_fragments), len(in_fragments)).is_location_free
+
+
+@pytest.mark.parametrize("first", [b"ftyp", b"mdat", b"free", b"skip"])
+def test_a_long_film_loses_its_place_however_it_begins(first: bytes) -> None:
+    fragments = (box(b"moof") + box(b"mdat", b"frame")) * 3000
+    place = box(b"moov", box(b"udta", box(b"\xa9xyz", LOCATION.encode())))
+    film = box(first, bytes(8)) + place + fragments
+    assert LOCATION.encode() not in strip_camera_metadata(film)
+    for data in (film, b"The " + first.replace(b"ftyp", b"last") + b" words of a text"):
+        assert not may_reveal_location(reader_of(data), len(data))
 
 
 def test_the_notes_of_a_camera_beside_a_film_are_blanked() -> None:

@@ -10,6 +10,8 @@ from typing import NamedTuple
 from pknd.formats.capture.traces.changes import BadFormat, Change, ReadAt, zero_fill
 
 _MAX_BOXES = 4096
+_MAX_TOP_LEVEL_BOXES = 262_144
+"""A fragmented recording has two boxes for every second or two."""
 _MAX_METADATA_BOX_BYTES = 4 * 1024 * 1024
 _XMP_UUID = bytes.fromhex("be7acfcb97a942e89c71999491e3afac")
 _TITLE_META_HANDLER_TYPE = b"mdir"
@@ -35,13 +37,15 @@ class Box(NamedTuple):
 
 
 def is_box_format(head: bytes) -> bool:
+    if head[4:8] in (b"mdat", b"free", b"skip", b"pnot"):
+        return b"\0" in head  # A text may begin with "The free".
     return head[4:8] in (b"ftyp", b"moov", b"wide", _JPEG_XL_BOX)
 
 
 def read_boxes(read: ReadAt, begin: int, end: int) -> Iterator[Box]:
     """Yield the sections (boxes) of an MP4-like file that lie between two byte offsets."""
     offset = begin
-    for _ in range(_MAX_BOXES):
+    for _ in range(_MAX_BOXES if begin else _MAX_TOP_LEVEL_BOXES):
         # QuickTime ends a list with four zeros.
         if offset + 8 > end:
             return

@@ -34,8 +34,8 @@ class CleaningPlan:
     is_location_free: bool = True  # False if the file may still contain a GPS location.
 
 
-def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
-    """Work out how to remove the camera metadata from a file."""
+def plan_cleaning(read: ReadAt, size: int, *, location_only: bool = False) -> CleaningPlan:
+    """Work out how to remove a file's camera metadata. `location_only` cleans a TIFF as 0.14.0 did."""
     head = read(0, _HEAD_BYTES)
     try:
         if head.startswith(JPEG_SIGNATURE):
@@ -49,7 +49,7 @@ def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
         elif is_box_format(head):
             changes = box_changes(read, size)
         elif is_tiff(head):
-            changes, is_complete = tiff_changes(read)
+            changes, is_complete = tiff_changes(read, location_only=location_only)
             return CleaningPlan(pieces_of(changes, size), is_complete)
         elif head.startswith(_MATROSKA_SIGNATURE):
             # Converters copy a phone's location into the tags, at either end of an MKV or WebM.
@@ -82,8 +82,17 @@ def may_reveal_location(read: ReadAt, size: int) -> bool:
     return not plan_cleaning(read, size).is_location_free
 
 
+def is_gif_without_xmp(read: ReadAt, size: int) -> bool:
+    """Tell whether a file is a GIF with at most the remarks of a program, such as "Created with GIMP"."""
+    return read(0, _HEAD_BYTES).startswith(GIF_SIGNATURES) and not any(
+        read(change.begin + 3, 3) == b"XMP" for change in gif_changes(read, size)
+    )
+
+
 def has_camera_metadata(read: ReadAt, size: int) -> bool:
     """Tell whether a file has camera metadata to remove."""
+    if is_gif_without_xmp(read, size):
+        return False
     is_jpeg = read(0, _HEAD_BYTES).startswith(JPEG_SIGNATURE)
     return bool(plan_cleaning(read, min(size, _JPEG_METADATA_SEARCH_BYTES) if is_jpeg else size).pieces)
 

@@ -21,9 +21,12 @@ _OWNER_TAGS = frozenset({0x010D, 0x013B, 0x013C, 0x8298, 0x9C9D, 0xA430, 0xA437,
 _SERIAL_TAGS = frozenset({0xA420, 0xA431, 0xA435, 0xC62F, 0xFDE9})
 """Tags with the number of the picture, the camera or the lens."""
 _MAKER_NOTE_TAGS = frozenset({0x927C, 0xC634})
-"""Tags in each maker's own format, with serial numbers and sometimes a town. Only a DNG opens without."""
+"""Tags in each maker's own format, with serial numbers and sometimes a town. Most raw files need them."""
 _EXIF_TAG = 0x8769
 _DNG_TAG = 0xC612
+_SUB_TABLES_TAG = 0x014A
+_COLOUR_MODEL_TAG = 0x0106
+_SENSOR_COLOUR_MODEL = 32803
 _PREVIEW_TAG = 0x002E
 """Tag in which Panasonic's cameras put a whole JPEG, with Exif of its own."""
 _BYTES_BY_VALUE_TYPE = (0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8, 4)
@@ -43,40 +46,59 @@ def is_tiff(head: bytes) -> bool:
     )
 
 
-def tiff_changes(read: ReadAt) -> tuple[list[Change], bool]:
+def tiff_changes(read: ReadAt, *, location_only: bool) -> tuple[list[Change], bool]:
     """List the edits that erase a TIFF picture's metadata, and tell whether they erase all of it."""
     # The camera's maker and model stay, since raw decoders need them.
     byte_order = _BYTE_ORDERS[read(0, 2)]
-    entries = _read_all_entries(read, byte_order)
+    entries, is_intact = _read_all_entries(read, byte_order, with_exif=not location_only)
     tags = {tag for tag, *_ in entries}
     erased_tags = _METADATA_TAGS | _OWNER_TAGS | _SERIAL_TAGS
-    if _DNG_TAG in tags:
+    if _DNG_TAG in tags or not _is_raw(read, entries):
         erased_tags |= _MAKER_NOTE_TAGS
     changes: set[Change] = set()  # Several entries may share one value.
     for tag, kind, count, entry_offset, value in entries:
         length = _value_length(kind, count)
+        is_spared = location_only and (tag not in _METADATA_TAGS or length <= 4)
         if tag == _GPS_TAG:
             changes.update(_plan_gps_erasure(read, byte_order, value))
-        elif tag in erased_tags and length:
+        elif tag in erased_tags and length and not is_spared:
             begin = value if length > 4 else entry_offset + 8
             changes.add(zero_fill(begin, begin + length))
         elif tag == _PREVIEW_TAG and read(value, len(JPEG_SIGNATURE)) == JPEG_SIGNATURE:
             changes.update(_plan_preview_metadata_erasure(read, value, value + length))
-    return list(changes), tags.isdisjoint(_MAKER_NOTE_TAGS - erased_tags)
+    return list(changes), is_intact and tags.isdisjoint(_MAKER_NOTE_TAGS - erased_tags)
 
 
-def _read_all_entries(read: ReadAt, byte_order: str) -> list[_Entry]:
-    """Read the chain of a file's tables, and their Exif tables."""
-    offsets = list(struct.unpack(f"{byte_order}I", read(4, 4)))
+def _is_raw(read: ReadAt, entries: list[_Entry]) -> bool:
+    # Olympus and Panasonic have their own magic numbers, and Canon and Phase One a mark behind the header.
+    if b"*" not in read(2, 2) or read(8, 2) in (b"CR", *_BYTE_ORDERS):
+        return True
+    return any(
+        tag == _SUB_TABLES_TAG
+        or (tag == _COLOUR_MODEL_TAG and _SENSOR_COLOUR_MODEL in divmod(value, 1 << 16))
+        for tag, *_, value in entries
+    )
+
+
+def _read_all_entries(read: ReadAt, byte_order: str, *, with_exif: bool) -> tuple[list[_Entry], bool]:
+    """Read the chain of a file's tables, and their Exif tables. Tell whether all of those are readable."""
+    (offset,) = struct.unpack(f"{byte_order}I", read(4, 4))
     all_entries: list[_Entry] = []
+    is_intact = True
     for _ in range(_MAX_TAG_TABLES):
         if len(all_entries) > _MAX_TOTAL_ENTRIES:
             break
-        if not offsets:
-            return all_entries
-        entries, next_offset = _read_tag_table(read, byte_order, offsets.pop())
+        if not offset:
+            return all_entries, is_intact
+        entries, offset = _read_tag_table(read, byte_order, offset)
         all_entries += entries
-        offsets += filter(None, [next_offset, *(value for tag, *_, value in entries if tag == _EXIF_TAG)])
+        exif_offset = next((value for tag, *_, value in entries if tag == _EXIF_TAG), 0)
+        try:
+            entries = _read_tag_table(read, byte_order, exif_offset)[0] if with_exif and exif_offset else []
+            # A pointer that was copied without its table may lead into the pixels.
+            all_entries += [entry for entry in entries if entry[1] < len(_BYTES_BY_VALUE_TYPE)]
+        except BadFormat:
+            is_intact = False
     raise BadFormat
 
 
