@@ -53,11 +53,12 @@ class Mount(NamedTuple):
 def mount_of(path: Path) -> Mount:
     """Find the mount that holds a resolved path. Raises OSError."""
     enclosing = []
+    folders = {str(folder) for folder in (path, *path.parents)}
     for line in os.fsdecode(_MOUNT_TABLE.read_bytes()).splitlines():
         head, _, tail = line.partition(" - ")
         _, _, device_number, _, point, *_ = map(_unescape, head.split(" "))
         kind, source, *_ = map(_unescape, tail.split(" "))
-        if path.is_relative_to(point):
+        if point in folders:
             enclosing.append(Mount(Path(point), device_number, kind, source))
     if not enclosing:
         raise FileNotFoundError(f"no mount holds {path}")

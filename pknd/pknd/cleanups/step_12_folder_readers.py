@@ -12,7 +12,7 @@ from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_
 from pknd.importing.kept_back.item_limits import limit_of
 from pknd.importing.structure.folder_planning import get_import_root
 from pknd.items.publishing.uploads import is_uploaded
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
+from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.folders import followed_folders
@@ -55,7 +55,7 @@ def _infer_choices(db: sqlite3.Connection) -> list[FolderChoice]:
     audiences: dict[Path, set[str]] = defaultdict(set)
     for source in all_sources(db):
         path = source.path
-        if path.is_relative_to(EXPORTS_ROOT) or is_uploaded(path) or choices.find(path.parent):
+        if is_export_entry(path) or is_uploaded(path) or choices.find(path.parent):
             continue
         audience = audience_of_source(db, source)
         is_counted = audience is not None and not _is_kept_by_rule(db, source.item, audience)

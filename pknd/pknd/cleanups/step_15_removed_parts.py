@@ -6,7 +6,7 @@ from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, suffix_of
 from pkn_protocol.records.model import Item
 from pknd.cleanups.upgrade import Upgrade
 from pknd.items.publishing.mails import sender_of_record
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
+from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.sources.converted_files import is_converted
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import get_record
@@ -34,5 +34,5 @@ def _lacks_parts(db: sqlite3.Connection, source: Source) -> bool:
     if body.payload.type.startswith(("image/", "video/")):
         return version.record.audience != PRIVATE
     is_mail_page = body.payload.type == "text/markdown" and sender_of_record(version.record) is not None
-    has_own_file = not source.path.is_relative_to(EXPORTS_ROOT)
+    has_own_file = not is_export_entry(source.path)
     return has_own_file and (is_mail_page or is_converted(db, source.path))

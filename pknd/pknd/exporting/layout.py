@@ -25,7 +25,7 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.media_types import text_media_type
 from pknd.items.links.file_names import FileNameIndex
 from pknd.items.links.targets import outermost_folders
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
+from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.versions.own_tags import with_earlier_tags
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
@@ -276,7 +276,7 @@ def _preferred_path(
 ) -> str:
     name = file_name(exported)
     path = None if place is None else place.path
-    if exported.source is not None and path is None and not exported.source.is_relative_to(EXPORTS_ROOT):
+    if exported.source is not None and path is None and not is_export_entry(exported.source):
         root = next((root for root in roots if exported.source.is_relative_to(root)), exported.source.parent)
         folders = [_decode_name(part) for part in exported.source.relative_to(root).parts[:-1]]
         return portable_path([*folders, name])
@@ -292,7 +292,7 @@ def file_name(exported: ExportedItem) -> str:
     """Return an item's portable file name, from its source file, its stored name or its title."""
     name = exported.name
     # An entry of another program's export has a hash in place of a file name.
-    if exported.source is not None and not exported.source.is_relative_to(EXPORTS_ROOT):
+    if exported.source is not None and not is_export_entry(exported.source):
         name = _decode_name(exported.source.name)
     if exported.is_markdown:
         if name is not None and text_media_type(name) == MARKDOWN:
@@ -306,7 +306,7 @@ def _can_keep_path(path: str, preferred_path: str, source: Path | None) -> bool:
     if matches_ignoring_number(path, preferred_path):
         return True
     # Which folder is the top one depends on the last imports.
-    if source is None or source.is_relative_to(EXPORTS_ROOT):
+    if source is None or is_export_entry(source):
         return False
     parts = PurePosixPath(path).parts
     return parts == tuple(portable_name(_decode_name(part)) for part in source.parts)[-len(parts) :]

@@ -51,7 +51,7 @@ from pknd.items.links.targets import (
 from pknd.items.publishing.guessed_lines import read_as_prose
 from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.items.publishing.uploads import is_uploaded
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
+from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.sources.files import digest_of_file
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import choose_audience
@@ -303,7 +303,7 @@ class ImportScan:
     def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell whether a file is one of the user's own, and not an upload or an entry of an export."""
         path = file.file.path
-        is_entry = str(path) != self.name_index.paths[file.number] or path.is_relative_to(EXPORTS_ROOT)
+        is_entry = str(path) != self.name_index.paths[file.number] or is_export_entry(path)
         is_edited = file.source is not None and file.source.digest != file.file.digest
         is_as_exported = file.export_match is not None and not (file.is_own_export and is_edited)
         return not (is_entry or is_as_exported or is_uploaded(path) or path in self.team_files.by_path)

@@ -43,7 +43,7 @@ from pknd.items.links.targets import item_id_in_link
 from pknd.items.links.titles import backlinks_by_name
 from pknd.items.publishing.attachments import MARKUP_SUFFIXES
 from pknd.items.publishing.uploads import is_uploaded
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
+from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.versions.item_text import load_versions
 from pknd.items.versions.shown_text import merged_text_links
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -367,7 +367,7 @@ def _find_warnings(
     if source is None:
         if is_former_item(db, item):
             yield Notice("it is still on the site, though its file is a draft or has other readers now", step)
-    elif not (source.path.is_relative_to(EXPORTS_ROOT) or is_uploaded(source.path)):
+    elif not (is_export_entry(source.path) or is_uploaded(source.path)):
         if not os.path.lexists(source.path):
             yield Notice("it is still on the site, though its file is gone", step)
         elif source.path.name.lower().endswith(MARKUP_SUFFIXES):

@@ -14,7 +14,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.importing.structure.folder_planning import get_import_root
 from pknd.items.publishing.typed_folders import checked_folder
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT, canonical_path
+from pknd.items.sources.canonical_paths import canonical_path, is_export_entry
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.items.places import folder_key
 from pknd.storage.store.records.items.states import state_of
@@ -41,7 +41,7 @@ class FolderItem:
 
     @property
     def is_from_export(self) -> bool:
-        return self.source is not None and self.source.is_relative_to(EXPORTS_ROOT)
+        return self.source is not None and is_export_entry(self.source)
 
 
 @value_class

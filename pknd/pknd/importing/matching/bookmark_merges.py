@@ -15,7 +15,7 @@ from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.items.publishing.bookmarks import read_bookmark_note
 from pknd.items.sources.bookmark_versions import find_private_tags
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
+from pknd.items.sources.canonical_paths import EXPORTS_ROOT, is_export_entry
 from pknd.items.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import widens_audience
@@ -45,7 +45,7 @@ def prepare_merge(
 
     Return None if the file must be left out, because its tags or note would get more readers than it allows.
     """
-    is_bookmark = parsed.kind is Kind.BOOKMARK and file.path.is_relative_to(EXPORTS_ROOT)
+    is_bookmark = parsed.kind is Kind.BOOKMARK and is_export_entry(file.path)
     if not is_bookmark or (current := current_version(db, source.item)) is None:
         return source
     old_audience = current.record.audience or PUBLIC

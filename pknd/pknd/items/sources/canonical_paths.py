@@ -16,6 +16,11 @@ ZIPPED_FOLDERS = (EXPORTS_ROOT / "obsidian", EXPORTS_ROOT / "notes")
 _WIKI_EXPORT_FOLDERS = (EXPORTS_ROOT / "confluence", EXPORTS_ROOT / "mediawiki", EXPORTS_ROOT / "team")
 
 
+def is_export_entry(path: Path) -> bool:
+    # An import asks several times for each file, and `is_relative_to` builds a path for each parent.
+    return path.parts[: len(EXPORTS_ROOT.parts)] == EXPORTS_ROOT.parts
+
+
 def are_distinct_entries(left: Path, right: Path) -> bool:
     """Tell whether two paths prove that two imported pages or files are not the same one.
 

@@ -17,10 +17,10 @@ from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.items.sources.canonical_paths import (
-    EXPORTS_ROOT,
     ZIPPED_FOLDERS,
     are_distinct_entries,
     canonical_path,
+    is_export_entry,
 )
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.items.audience_changes import first_stored_version, replacement_of
@@ -80,9 +80,7 @@ def find_moved_source(
     if same_digest_sources:
         return max(same_digest_sources, key=lambda source: common_tail_length(source.path, file.path))
     # Entries of exports have ids, and two of them may have one text. Only files in a zip can be renamed.
-    if not file.content or (
-        file.path.is_relative_to(EXPORTS_ROOT) and file.path.parent not in ZIPPED_FOLDERS
-    ):
+    if not file.content or (is_export_entry(file.path) and file.path.parent not in ZIPPED_FOLDERS):
         return None
     same_content_sources = [
         source
@@ -112,7 +110,7 @@ def may_have_moved(source: Source, path: Path, matched_paths: Collection[Path]) 
     """
     if source.gone or source.path in matched_paths:
         return False
-    if source.path.is_relative_to(EXPORTS_ROOT) != path.is_relative_to(EXPORTS_ROOT):
+    if is_export_entry(source.path) != is_export_entry(path):
         return False
     if are_distinct_entries(source.path, path):
         return False

@@ -25,7 +25,7 @@ from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.publishing.write_checks import UnsignedRecord, property_drafts
 from pknd.items.sources.bookmark_versions import merge_bookmark, private_tags_warning, without_private_tags
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
+from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.sources.carry_over import carry_over_metadata
 from pknd.items.sources.converted_files import is_converted
 from pknd.items.sources.erased_words import ENDED_NOTICE, erasure_level_for_file, may_have_erased_words
@@ -282,7 +282,7 @@ def _may_be_unchanged(
     The digest also changes when a newer pkn gives the same file another title or other tags, or converts the
     file in another way.
     """
-    is_generated = file.path.is_relative_to(EXPORTS_ROOT) or is_converted(db, source.path)
+    is_generated = is_export_entry(file.path) or is_converted(db, source.path)
     if file.content and file.content == source.file.content:
         return is_generated or source.file.front_matter in (None, file.front_matter)
     return is_generated and file_version.record.time < (CONVERTS_SINCE.get(db) or 0)
