@@ -287,6 +287,11 @@ def _lines(text: str) -> list[str]:
     return [line.expandtabs(4).rstrip() for line in re.split("\r?\n", text.replace("\xa0", " ").rstrip())]
 
 
+def _commented_words(text: str) -> list[str]:
+    """The editor chooses a pasted comment's marks, and closes an open one."""
+    return [re.sub(r"%%|<!--|-->", "", comment) for comment in comments_in(text)]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("count", [150, pytest.param(3000, marks=pytest.mark.long)])
 def test_pasted_plain_text_reaches_readers_with_all_its_signs_and_lines(tab: Page, count: int) -> None:
@@ -304,7 +309,7 @@ def test_pasted_plain_text_reaches_readers_with_all_its_signs_and_lines(tab: Pag
             text = "".join(chance.choices(SIGNS, k=chance.randint(3, 30))).strip()
             saved = tab.evaluate("text => pastedAsItIs(text)", text)
             if comments_in(saved):
-                assert comments_in(saved) == comments_in(text)
+                assert _commented_words(saved) == _commented_words(text)
                 continue
         page = sanitize_html(markdown_html(without_comments(saved)), lambda _: None)
         seen, missing = tab.evaluate("both => seen(...both)", [saved, str(page)])

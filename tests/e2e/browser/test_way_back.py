@@ -98,7 +98,7 @@ def test_a_colleague_with_the_defaults_comes_back(chromium: Browser, tmp_path: P
         page.get_by_label("Type the 24 words").fill(paper)
         her.press("Check and delete them here")
         her.sees("Your paper is right")
-        assert not list(cloud.iterdir())
+        assert [file.name for file in cloud.iterdir()] == ["Letter.txt"]
         her.press("Back up to Nextcloud")
         her.sees("checked and complete")
         assert her.take_clicks() == 4

@@ -109,7 +109,8 @@ def test_hidden_parts_are_told_before_and_a_page_stands_for_its_original(tmp_pat
         (tmp_path / "note.md").write_text("See ![the rules](other.docx)")
         (tmp_path / "first.md").write_text("See")
         note = anna.pkn("publish", "--to", "public", str(tmp_path / "first.md"))["id"]
-        assert "still holds hidden text" in anna.run("edit", note, str(tmp_path / "note.md")).stderr
+        refused = anna.run("edit", note, str(tmp_path / "note.md"))
+        assert refused.returncode and '"other.docx" holds hidden text' in refused.stderr
 
 
 @pytest.mark.long
