@@ -98,6 +98,7 @@ def test_a_team_begins_and_a_member_comes_back_by_words(chromium: Browser, tmp_p
         sees(page, "You are back")
         press(page, "Continue")
         new.connect(anna)
+        press(page, "Büro Süd", "Join the team")
         wait_for("the team's page", lambda: new.titles("mask") == ["Home"])
         assert new.pkn("identity")["name"] == "Berta"
         page.context.close()

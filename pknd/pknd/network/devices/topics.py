@@ -46,7 +46,7 @@ from pknd.storage.store.settings import (
 )
 from pknd.storage.store.settings import Setting as StoredSetting
 from pknd.storage.store.social.circle_members import participations
-from pknd.storage.store.social.circles import circle_consents, set_circle_choice
+from pknd.storage.store.social.circles import circle_choices, set_circle_choice
 from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
 from pknd.storage.store.social.other_devices import adopt_epoch, adopt_opinion
@@ -171,7 +171,7 @@ def _write_epoch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
 
 
 def _read_circle_choices(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {circle: b"in" if is_in_circle else b"out" for circle, is_in_circle in circle_consents(db).items()}
+    return {circle: b"in" if is_in_circle else b"out" for circle, is_in_circle in circle_choices(db).items()}
 
 
 def _write_circle_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
@@ -180,7 +180,7 @@ def _write_circle_choice(db: sqlite3.Connection, keys: Keys, name: str, value: b
 
 def _read_participations(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     """Read the circles that the user is in without a choice. The admin who added the user may leave later."""
-    choices = circle_consents(db)
+    choices = circle_choices(db)
     return {
         circle: b"in" if is_in_circle else b"out"
         for circle, is_in_circle in participations(db, keys.author).items()

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from hashlib import blake2b
 
 from pkn_protocol.records.bodies import KEY_BYTES
-from pkn_protocol.records.cbor import Value, encode
+from pkn_protocol.records.cbor import encode
 from pkn_protocol.records.ids import AuthorId, record_cid
 from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.recovery import (
@@ -200,9 +200,8 @@ def is_state_backed_up(db: sqlite3.Connection, me: AuthorId) -> bool:
 
 
 def _state_digest(state: SelfState) -> bytes:
-    """Return a hash of the user's keys and refusals, followed by a hash of the rest of their state."""
+    """Return a hash of the user's keys and refusals, followed by a hash of all their trust and petnames."""
     refusals = [person.author + person.trust.encode() for person in state.people if person.trust != TRUSTED]
     keys = encode([*(epoch.secret + epoch.readers for epoch in state.epochs), *refusals])
-    people: list[Value] = [[person.author, person.trust, person.petname or ""] for person in state.people]
-    rest = encode([*people, *([choice.circle, choice.is_in] for choice in state.choices)])
-    return b"".join(blake2b(part, digest_size=KEY_BYTES).digest() for part in (keys, rest))
+    people = encode([[person.author, person.trust, person.petname or ""] for person in state.people])
+    return b"".join(blake2b(part, digest_size=KEY_BYTES).digest() for part in (keys, people))

@@ -39,7 +39,7 @@ from pknd.storage.store.settings import (
 )
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import participations, recorded_circles, recorded_members
-from pknd.storage.store.social.circles import circle_consents
+from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.people import (
     Claims,
     Opinion,
@@ -533,7 +533,7 @@ def read_view(
             )
         ),
         removed_devices=removals_by_device(db, max_bytes=REMOVAL_BYTES),
-        joined_circle_ids=frozenset(circle for circle, is_in in circle_consents(db).items() if is_in),
+        joined_circle_ids=frozenset(circle for circle, is_in in circle_choices(db).items() if is_in),
         chosen_petnames=chosen_petnames(db),
         member_names=index_member_names(
             own_circles.values(), [opinion.petname for opinion in stored_opinions.values() if opinion.petname]
@@ -553,7 +553,7 @@ def is_participant(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
     if _has_consented(db, me, circle):
         return True
     team = known_circle(db, audience) if (audience := followed_team(circle)) else None
-    if team is None or circle.id in circle_consents(db):
+    if team is None or circle.id in circle_choices(db):
         return False
     # The user stays when the admin who picked them leaves.
     is_added_by_admin = (
@@ -563,7 +563,7 @@ def is_participant(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
 
 
 def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
-    if (choice := circle_consents(db).get(circle.id)) is not None:
+    if (choice := circle_choices(db).get(circle.id)) is not None:
         return choice
     # Ceasing to trust the admin who added the user does not take the user out of the circle.
     if participations(db, me).get(circle.id):
@@ -602,7 +602,7 @@ def _own_and_joinable_circles(
     """Split circles into those that the user is in, and those that the user could join."""
     own_circles: dict[str, AnyCircle] = {}
     joinable_circles: dict[str, AnyCircle] = {}
-    join_choices = circle_consents(db)
+    join_choices = circle_choices(db)
     for circle_id, circle in all_circles.items():
         if me in circle.people:
             (own_circles if is_participant(db, me, circle) else joinable_circles)[circle_id] = circle

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import NamedCircle, Roster, named_circles, open_roster
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import CLOCK_CORRECTION_MS, decode_stored
-from pknd.storage.store.settings import CIRCLE_CHOICE, RECOVERED_CHOICES, SENDS_QUERIES_TO_TEAM
+from pknd.storage.store.settings import CIRCLE_CHOICE, SENDS_QUERIES_TO_TEAM
 
 
 @value_class
@@ -146,16 +146,6 @@ def failed_removals(db: sqlite3.Connection, circle: NamedCircle) -> frozenset[Au
 def circle_choices(db: sqlite3.Connection) -> dict[str, bool]:
     """Map other people's circles to True if the user chose to join, or to False if the user left."""
     return CIRCLE_CHOICE.members(db)
-
-
-def circle_consents(db: sqlite3.Connection) -> dict[str, bool]:
-    """Like `circle_choices`, but add the choices that a recovery has brought back.
-
-    These may be out of date, so they are kept apart: a later state replaces them, and none makes this
-    computer ask an admin to remove the user.
-    """
-    recovered_choices: dict[str, bool] = RECOVERED_CHOICES.get(db) or {}
-    return recovered_choices | circle_choices(db)
 
 
 def opt_into_circle(db: sqlite3.Connection, circle: str) -> None:
