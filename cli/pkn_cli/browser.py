@@ -7,6 +7,16 @@ import click
 from pkn_cli.output.command_hints import shell_command
 
 
+def has_browser() -> bool:
+    import webbrowser
+
+    try:
+        webbrowser.get()
+    except webbrowser.Error:
+        return False
+    return True
+
+
 def open_page(address: str, *, help_command: str) -> None:
     """Open an address in the browser. Without a browser, print the address and other ways to go on."""
     import webbrowser

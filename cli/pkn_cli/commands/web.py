@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import click
 
-from pkn_cli.browser import open_page
+from pkn_cli.browser import has_browser, open_page
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import format_age, format_time
@@ -52,7 +52,9 @@ def _open_or_close(app: App, item: str | None, *, no_browser: bool) -> None:
     if item == "off":
         address = app.call_for_result(CLOSE_BROWSER).url
     else:
-        address = app.call_for_result(OPEN_BROWSER, BrowserRequest(item, any_account=no_browser)).url
+        # A printed address is for a tunnel, which may belong to another account than the daemon.
+        request = BrowserRequest(item, any_account=no_browser or not has_browser())
+        address = app.call_for_result(OPEN_BROWSER, request).url
     if address is None:
         app.note("the page is closed, and all browsers are forgotten")
     elif no_browser:
