@@ -49,6 +49,7 @@ Python has no wrapper for that system call.
 _CONVERTER_VARIABLES = (
     *("PATH", "HOME", "USER", "TMPDIR", "TZ", "LANG", "LC_", "LOCPATH", "LOCALE_", "GUIX_LOCPATH", "XDG_"),
     *("LD_", "OMP_", "OPENBLAS_", "TESSDATA_", "pandoc_"),
+    *("PYTHON", "CONDA_PREFIX", "ASDF_", "MISE_DATA_DIR"),  # for wrappers
 )
 """Beginnings of the variables by which a converter finds its files and threads. Others may hold passwords."""
 
