@@ -321,10 +321,14 @@ test("only a sure mark closes a comment of several paragraphs", () => {
     ["<!-- Z1\nZ2 --> open", /Z1\n\nZ2/],
     ["%% Z1\n%%Z2%%\n(%%Z3%%)\n%% Z4 %%", /Z4/],
     ['100%%\nopen\nprintf("%d%%")\nopen\n%%Z1%%', /Z1/],
-    ["100%% sure %%Z1%% open", /^[^s]*Z1/],
-    ["100%% sure %%Z1\nZ2%% open", /^[^s]*Z1\n\nZ2/],
+    ["100%% sure %%Z1%% open", /Z1/],
+    ["100%% sure %%Z1\nZ2%% open", /Z1\n\nZ2/],
     ["100%% Z1 %%\nopen", /Z1/],
     ["100%%Z1%% open", /Z1/],
+    ["500%% Z1 is 700 %% open", /Z1/],
+    ["500%% Z1 %%, open", /Z1/],
+    ["500%%700 Z1%%", /Z1/],
+    ["500%% Z1 %%each", /Z1/],
   ] as const) {
     const [ann, ben] = pair();
     ann.at("end.").typeWithRules(`\n${keys}`, () => settle(ann, ben));
@@ -337,16 +341,6 @@ test("only a sure mark closes a comment of several paragraphs", () => {
     );
     assert.doesNotMatch(Host.sent.join(), /Z/);
     assert.deepEqual(ben.text().match(/open/g), keys.match(/open/g));
-  }
-});
-
-test("a comment after an amount is closed when the writer moves on", () => {
-  for (const event of [{ key: "Tab" }, { key: "ArrowUp" }]) {
-    const [ann, ben] = pair();
-    ann.at("end.").typeWithRules(" 100%% Z1 %%", () => settle(ann, ben));
-    for (const plugin of closeLongComment(() => []))
-      plugin.props.handleKeyDown?.call(plugin, ann as unknown as EditorView, event as KeyboardEvent);
-    assert.match(ann.text(), /100<!-- Z1 -->/);
   }
 });
 

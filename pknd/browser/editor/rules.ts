@@ -6,7 +6,7 @@ import { type EditorState, Plugin, Selection, type Transaction } from "prosemirr
 import { findWrapping } from "prosemirror-transform";
 import type { EditorProps, EditorView } from "prosemirror-view";
 import { commentLength, commentOf, maskedText } from "./comments.ts";
-import { isLikelyPercent } from "./markdown/comments.ts";
+import { followsAmount } from "./markdown/comments.ts";
 import { parse, schema } from "./markdown/index.ts";
 
 const { nodes, marks } = schema;
@@ -53,7 +53,7 @@ function lastOpening(text: string): RegExpExecArray | null {
   let pairEnd = 0;
   for (const opening of text.matchAll(OPENING)) {
     const isInRun = opening.index > pairEnd && opening[0] === "%%" && text[opening.index - 1] === "%";
-    if (opening.index < pairEnd || isInRun || isLikelyPercent(text, opening.index)) continue;
+    if (opening.index < pairEnd || isInRun) continue;
     const length = commentLength(text.slice(opening.index));
     if (length) pairEnd = opening.index + length;
     if (pairEnd === text.length) return opening;
@@ -75,6 +75,14 @@ function comment(
   return state.tr.replaceWith(from, end, commentOf(state.doc, from + opening[0].length, start, opening[0]));
 }
 
+/** In "100%% sure %%word", the second marks may close a comment or open one, so they do both. */
+function reopenComment(state: EditorState, [sign]: RegExpMatchArray, start: number, end: number) {
+  const before = state.doc.resolve(start).nodeBefore;
+  if (before?.type !== nodes.comment || !/^%%\P{L}(?:.*\s)?%%$/su.test(before.attrs.text)) return null;
+  const lead = textBefore(state, start - 1);
+  return followsAmount(lead, lead.length) ? state.tr.insertText(`%%${sign}`, start, end) : null;
+}
+
 /**
  * Close a comment that began in an earlier paragraph. Only the marks at `typed` count, since another one would take
  * other people's text with it.
@@ -89,34 +97,16 @@ export function closeLongComment(typed: (doc: Node, pos: number) => number[]): P
     if (from === undefined || isInOpenCode(state, from)) return null;
     return state.tr.replaceWith(from, end, commentOf(state.doc, from + opening.length, start, opening));
   };
-  // "100%% a %%" is a comment unless the writer types on.
-  const closeAfterAmount = ({ state, dispatch }: EditorView) => {
-    const end = state.selection.from;
-    const text = textBefore(state, end);
-    const at = text.search(/%%(?:(?!%%).)* %%$/);
-    const from = end - text.length + at;
-    if (at >= 0 && isLikelyPercent(text, at) && !isInOpenCode(state, from))
-      dispatch(state.tr.replaceWith(from, end, commentOf(state.doc, from + 2, end - 2, "<!--")));
-    return false;
-  };
   // `%%` that follow no word may open a new comment, so they close only when the writer leaves the line.
-  const closeAtCaret = (view: EditorView) => {
-    const { state, dispatch } = view;
+  const closeAtCaret = ({ state, dispatch }: EditorView) => {
     const { from, empty } = state.selection;
     const tr = empty && textBefore(state, from).endsWith("%%") && close(state, ["%%"], from - 2, from);
     if (tr) dispatch(tr);
-    else closeAfterAmount(view);
     return false;
   };
   const props: EditorProps = {
-    handleKeyDown: (view, { key }) =>
-      key === "Enter"
-        ? closeAtCaret(view)
-        : /^(?:Arrow|Page|Home|End|Tab)/.test(key) && closeAfterAmount(view),
-    handleDOMEvents: {
-      blur: (view) => document.hasFocus() && closeAtCaret(view),
-      mousedown: closeAfterAmount,
-    },
+    handleKeyDown: (view, { key }) => key === "Enter" && closeAtCaret(view),
+    handleDOMEvents: { blur: (view) => document.hasFocus() && closeAtCaret(view) },
   };
   const afterWord = new InputRule(/(?<=[\p{L}\p{N}.!?)\]])%%$|-->$/u, close, OUTSIDE_CODE);
   return [inputRules({ rules: [afterWord] }), new Plugin({ props })];
@@ -197,5 +187,6 @@ export const shortcuts = inputRules({
     parsedRule(/!?\[[^[\]]+\]\([^()\s]+\)$/),
     parsedRule(/(?<![^\s(])\$[^\s\d$](?:[^$]*[^\s$])?\$$/),
     new InputRule(/%%$|-->$/, comment, OUTSIDE_CODE),
+    new InputRule(/(?<=\ufffc)[^\s.,;:!?)\]%]$/u, reopenComment, OUTSIDE_CODE),
   ],
 });

@@ -3,7 +3,7 @@
 
 import { Fragment, type Node, Slice } from "prosemirror-model";
 import { type Mappable, ReplaceStep, Transform } from "prosemirror-transform";
-import { commentSpans, followsAmount, isLikelyPercent } from "../markdown/comments.ts";
+import { commentSpans, followsAmount } from "../markdown/comments.ts";
 import { schema } from "../markdown/schema.ts";
 import { changesOf, compared, tryStep } from "./changes.ts";
 
@@ -62,10 +62,7 @@ export function spansAfter(spans: readonly Span[], tr: Transform): Span[] {
     const text = textIn(doc, [from, Math.min(to, $from.end())]);
     const opens = text.search(OPENING) === 0 && !marks.code.isInSet($from.nodeAfter?.marks ?? []);
     if (!isBlank(text) && !opens && !openBefore(from).length) return;
-    const lead = textIn(doc, [$from.start(), from]);
-    // After "100%%", the next marks open a comment of their own.
-    const ending = isLikelyPercent(lead + text, lead.length) ? /^%%.*?(?=%%)/s : CLOSED;
-    const length = (ending.exec(text)?.[0] ?? text).length;
+    const length = (CLOSED.exec(text)?.[0] ?? text).length;
     found.push([from, from + length]);
     // Enter may have split it.
     if (length === text.length && to > $from.end())

@@ -58,10 +58,6 @@ export function expandTabs(text: string): string {
 export const followsAmount = (text: string, at: number) =>
   AMOUNT.test(text.slice(Math.max(0, at - NEAR_CHARS), at));
 
-/** Tell whether such marks open a comment only if ` %%` ends their line, which is unknown while it is typed. */
-export const isLikelyPercent = (text: string, at: number) =>
-  /^%%(?!\p{L})/u.test(text.slice(at, at + 4)) && followsAmount(text, at);
-
 const endOf = (found: RegExpExecArray) => found.index + found[0].length;
 
 /** Port of `_CommentScanner` in the daemon's `comments.py`, which explains the rules. A test compares them. */
