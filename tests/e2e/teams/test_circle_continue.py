@@ -214,6 +214,45 @@ async def test_a_continuation_edits_the_pages_from_before_it_but_no_later_ones(
         assert titles(dario) == {"Manual"}
 
 
+@pytest.mark.parametrize("case", ["rival", "chain", "laptop"])
+async def test_pages_from_before_the_founder_joined_stay_editable(
+    team: Team, tmp_path: Path, case: str
+) -> None:
+    anna, bruno, chiara, _, annas = team
+    request = PublishRequest(text="# Rules", audience="aero", kind=Kind.PAGE)
+    page = (await chiara.daemon.items.service.publish(request)).item
+    await settle()
+    dario, laptop = Inside("Dario", tmp_path), another_machine(chiara)
+    async with dario.running() as d, AsyncExitStack() as stack:
+        admin = anna
+        if case == "chain":
+            await bruno.daemon.social.circles.continue_circle("aero", YES)
+            await admit(bruno, chiara, yes=True)
+            admin = bruno
+        await d.social.people.trust(key(admin), petname=admin.name)
+        await meet(dario, admin)
+        await admin.daemon.social.circles.add("aero", CircleRequest((key(dario),)))
+        await settle()
+        await d.social.circles.join(f"{admin.name}/aero", YES)
+        await settle()
+        await annas.aclose()
+        await d.social.circles.continue_circle("aero", YES)
+        if case == "rival":
+            await bruno.daemon.social.circles.continue_circle("aero", YES)
+            await settle()
+        await admit(dario, chiara, yes=True)
+        await settle()
+        editor = chiara
+        if case == "laptop":
+            await join(laptop, chiara)
+            await stack.enter_async_context(laptop.running())
+            await settle()
+            editor = laptop
+        await editor.daemon.items.service.edit(page, EditRequest(title="Manual"))
+        await settle()
+        assert titles(dario) == {"Manual"}
+
+
 async def test_the_old_teams_later_edit_stays_out_of_a_continuation(team: Team) -> None:
     anna, bruno, chiara, handbook, _ = team
     items = chiara.daemon.items.service

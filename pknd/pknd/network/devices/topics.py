@@ -52,7 +52,13 @@ from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
 from pknd.storage.store.social.other_devices import adopt_epoch, adopt_opinion
 from pknd.storage.store.social.peers import add_address, peers
 from pknd.storage.store.social.people import chosen_petnames, holder_of_petname, mark_petname_chosen, opinions
-from pknd.storage.store.social.teams import choose_log_root, chosen_log_roots
+from pknd.storage.store.social.teams import (
+    add_tag_before_split,
+    choose_log_root,
+    chosen_log_roots,
+    list_tags_before_split,
+    team_from_root,
+)
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
     all_feeds,
@@ -258,6 +264,21 @@ def _read_chosen_log_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, byte
 
 def _write_chosen_log_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     choose_log_root(db, name, value)
+
+
+def _read_tags_before_split(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    """Read the epochs that precede each followed continuation. A new device lacks the logs that tell."""
+    return {
+        f"{root.hex()}:{tag.hex()}": circle.encode()
+        for circle, root in chosen_log_roots(db).items()
+        if (team := team_from_root(db, circle, root))
+        for tag in list_tags_before_split(db, team)
+    }
+
+
+def _write_tag_before_split(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    root, tag = map(bytes.fromhex, name.split(":"))
+    add_tag_before_split(db, value.decode(), root, tag)
 
 
 def _read_forgotten_changes(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -473,6 +494,7 @@ TOPICS: Mapping[str, Topic] = {
     **{consent.device_topic: _default_topic(flag) for consent, flag in ON_BY_DEFAULT.items()},
     "words": Topic(_read_words_facts, _write_words_fact),
     "continued": Topic(_read_chosen_log_roots, _write_chosen_log_root, can_unset=True),
+    "before": Topic(_read_tags_before_split, _write_tag_before_split),
     "forgotten": Topic(_read_forgotten_changes, _write_forgotten_change),
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),

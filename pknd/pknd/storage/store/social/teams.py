@@ -15,7 +15,7 @@ from pkn_protocol.teams.log import ORIGINAL, ChangeLog
 from pkn_protocol.teams.outdated_rosters import missed_removals
 from pkn_protocol.teams.sections import people_due_for_removal
 from pkn_protocol.teams.team import AnyCircle, LogCircle
-from pknd.storage.store.settings import CONTINUATION_ROOT, HAS_LOG
+from pknd.storage.store.settings import CONTINUATION_ROOT, EPOCH_BEFORE_SPLIT, HAS_LOG
 from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
 
 
@@ -83,25 +83,45 @@ def rival_epoch_tags(db: sqlite3.Connection, audience: str) -> set[bytes]:
     other_teams = (team_from_root(db, audience, root) for (root,) in roots if root != circle.root)
     tags = {tag for team in other_teams if team for tag in team.epochs}
     if isinstance(circle, LogCircle) and circle.root != ORIGINAL:
+        has_original = team_from_root(db, audience, ORIGINAL) is not None
+        rostered = None if has_original else rostered_circles(db).get(audience)
         # A device that missed the split gets the original's keys from another device, but not its log.
-        tags.update(_stored_tags(db, audience) - _list_tags_before_split(db, circle))
+        tags.update(_stored_tags(db, audience).difference(rostered.epochs if rostered else ()))
+        tags -= list_tags_before_split(db, circle)
     return tags - present_epoch_tags(circle)
 
 
-def _list_tags_before_split(db: sqlite3.Connection, continuation: LogCircle) -> set[bytes]:
-    """List the original's epochs that are known to precede one which the continuation has taken over.
+def list_tags_before_split(db: sqlite3.Connection, continuation: LogCircle) -> set[bytes]:
+    """List the epochs that a continuation lacks, but that are known to precede one of its own.
 
     They are the team's own past, even if the continuation's founder cannot read them.
     """
-    if (original := team_from_root(db, continuation.id, ORIGINAL)) is None:
-        rostered = rostered_circles(db).get(continuation.id)
-        return set(rostered.epochs if rostered else ())
-    common_keys = [key for tag, key in original.epochs.items() if tag in continuation.epochs]
+    circle = continuation.id
+    query = "SELECT DISTINCT root FROM circle_change WHERE circle = ? AND root <> ?"
+    roots = db.execute(query, (circle, continuation.root)).fetchall()
+    other_teams = [team for (root,) in roots if (team := team_from_root(db, circle, root))]
+    tags = set(continuation.epochs)
+    tags.update(map(bytes.fromhex, EPOCH_BEFORE_SPLIT.of(continuation.root, "").members(db)))
+    # A continuation of a continuation reaches the original only through the log between them.
+    while earlier_tags := {tag for team in other_teams for tag in _list_earlier_tags(team, tags)}:
+        tags |= earlier_tags
+    return tags - continuation.epochs.keys()
+
+
+def _list_earlier_tags(team: LogCircle, tags: set[bytes]) -> set[bytes]:
+    """List the team's other epochs that precede one of `tags`."""
+    later_keys = [key for tag, key in team.epochs.items() if tag in tags]
     return {
         tag
-        for tag, key in original.epochs.items()
-        if any(original.log.knows(common_key, key) for common_key in common_keys)
+        for tag, key in team.epochs.items()
+        if tag not in tags and any(team.log.knows(later_key, key) for later_key in later_keys)
     }
+
+
+def add_tag_before_split(db: sqlite3.Connection, circle: str, root: bytes, tag: bytes) -> None:
+    """Store another device's finding that an epoch precedes the continuation that begins at `root`."""
+    EPOCH_BEFORE_SPLIT.of(root, tag).put(db, b"")
+    _mark_items_stale(db, circle)
 
 
 def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> LogCircle | None:
@@ -196,9 +216,9 @@ def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, root
         for circle in {change.circle for change in changes}:
             HAS_LOG.of(circle).put(db, True)
     else:
-        # Another device's choice may have come before these changes.
+        # The choice of a root may have come before these changes, which tell what precedes the split.
         for circle in {change.circle for change in changes if isinstance(change.act, OldEpoch)}:
-            if CONTINUATION_ROOT.of(circle).get(db) == root:
+            if CONTINUATION_ROOT.of(circle).get(db):
                 _mark_items_stale(db, circle)
 
 
