@@ -8,6 +8,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Sequence
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.sameness import EntryFacts, canonical_address, lasting_entry_key
 from pkn_protocol.values import value_class
 from pknd.formats.media.feed_facts import MAX_ENTRIES, MAX_NEW_ENTRIES, FeedEntry, FeedFacts
@@ -66,6 +67,21 @@ def find_new_entries(
         tuple(position - len(facts.entries) for position in sorted(taken) if position >= len(facts.entries)),
         len(new_positions),
         is_first_reading,
+    )
+
+
+def lacks_stored_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts) -> bool:
+    """Tell whether `facts` lack an entry that the feed had. A new host may list only the latest entries."""
+    entries = (*facts.entries, *facts.rest)
+    digests = {digest_of(name) for entry in entries for name in (entry.id, entry.url)}
+    titles = {(entry.title, entry.time) for entry in entries}
+    since = min((entry.time for entry in facts.entries if entry.time), default=0)
+    # After a refused move, the missing entries are no longer listed.
+    rows = [row for row in entries_of(db, feed.number).values() if row.is_listed or feed.problem]
+    missing = get_records(db, (row.record for row in rows if digests.isdisjoint((row.guid, row.address))))
+    return any(
+        (body_of(record).title, record.dated) not in titles and (record.dated or since) >= since
+        for record in (stored.record for stored in missing.values())
     )
 
 

@@ -18,7 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.feeds.entries import EntriesPlan, EntryPlanner, needs_renewal, prepare_entry_updates
 from pknd.feeds.notices import dead_feed_notice, over_limit_notice, record_failure_streak
-from pknd.feeds.novelty import Novelty, find_new_entries
+from pknd.feeds.novelty import Novelty, find_new_entries, lacks_stored_entries
 from pknd.feeds.retention import extend_retention
 from pknd.feeds.schedule import (
     HOUR_MS,
@@ -312,6 +312,10 @@ class FeedRefresher:
             response = _without_lossy_move(feed.url, response)
             if facts is not None:
                 response, facts, notice = await self._follow_move(feed, response, facts)
+            elif _drops_id(feed.url, response):
+                # Only the whole feed shows whether it may move, so the next check asks for it.
+                response = replace(response, moved_to=None)
+                feed = feed if notice else replace(feed, etag=None, modified=None)
             if facts is None and response.data is not None:
                 raise NoFeedError(ErrorCode.NOT_CAPTURED, _UNREADABLE_FEED)
             if facts is not None and not facts.is_feed:
@@ -368,6 +372,11 @@ class FeedRefresher:
         Return the response and the parsed feed to use, and a notice for the user or None. If the podcast does
         not really continue at the new address, the old feed is kept, and the notice says why.
         """
+        if _drops_id(feed.url, response) and await self._env.store.read(
+            lambda db: lacks_stored_entries(db, feed, facts)
+        ):
+            notice = _refused_move_notice(response.moved_to or "", "lacks episodes")
+            return replace(response, moved_to=None), facts, notice
         own_urls = {_without_secrets(feed.url), _without_secrets(response.address)}
         try:
             announced_url = parse_web_address(facts.moved_to)
@@ -378,8 +387,7 @@ class FeedRefresher:
             return response, facts, None
 
         def refuse_move(reason: str) -> tuple[FetchResult, FeedFacts, str]:
-            advice = f"add {announced_url.with_user(None)} if the show goes on there"
-            return response, facts, f"the feed names a new address that {reason}; {advice}"
+            return response, facts, _refused_move_notice(url, reason)
 
         if _new_url_lacks_credentials(feed.url, url):
             return refuse_move(_MISSING_LOGIN_REASON)
@@ -454,20 +462,30 @@ def _without_secrets(url: str) -> str:
 
 def _without_lossy_move(url: str, response: FetchResult) -> FetchResult:
     """Treat a permanent redirect as a temporary one if the feed's login or token would be lost."""
-    if response.moved_to and _new_url_lacks_credentials(url, response.moved_to, counts_ids=True):
+    if response.moved_to and _new_url_lacks_credentials(url, response.moved_to):
         return replace(response, moved_to=None)
     return response
 
 
-def _new_url_lacks_credentials(old: str, new: str, *, counts_ids: bool = False) -> bool:
+def _drops_id(url: str, response: FetchResult) -> bool:
+    """Tell whether a permanent redirect loses a hexadecimal id, which may be public or a subscriber's key."""
+    ids = tokens_in_path(parse_web_address(url).path, is_feed=True)
+    return response.moved_to is not None and any(token not in response.moved_to for token in ids)
+
+
+def _refused_move_notice(url: str, reason: str) -> str:
+    advice = f"add {parse_web_address(url).with_user(None)} if the show goes on there"
+    return f"the feed names a new address that {reason}; {advice}"
+
+
+def _new_url_lacks_credentials(old: str, new: str) -> bool:
     """Tell whether a feed's new URL lacks the login or a token of its old URL.
 
-    Such a URL counts as a loss of access, even if the feed there lists all episodes. A hexadecimal id may be
-    public, so it counts only with `counts_ids`, where no old feed is left to compare the episodes with.
+    Such a URL counts as a loss of access, even if the feed there lists all episodes.
     """
     old_url = parse_web_address(old)
     new_url = parse_web_address(new)
-    if any(token not in new for token in tokens_in_path(old_url.path, is_feed=counts_ids)):
+    if any(token not in new for token in tokens_in_path(old_url.path, is_feed=False)):
         return True
     values = (value or key for key, value in old_url.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
     tokens = (old_url.user, old_url.password, *values)

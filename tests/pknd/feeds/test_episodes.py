@@ -402,9 +402,7 @@ async def test_a_show_with_a_key_in_its_path_moves_only_with_that_key(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "paid", ["/rss/x7Kq2bZp9LmV4tRw8YcN3d", "/rss?key=x7Kq2bZp9LmV4tRw8YcN3d", "/3f786850e387550f"]
-)
+@pytest.mark.parametrize("paid", ["/rss/x7Kq2bZp9LmV4tRw8YcN3d", "/rss?key=x7Kq2bZp9LmV4tRw8YcN3d"])
 async def test_a_redirect_moves_a_paid_show_only_with_its_key(anna: Inside, site: Site, paid: str) -> None:
     feeds = anna.daemon.import_export.feeds
     moved = f"/new{paid}"
@@ -417,6 +415,24 @@ async def test_a_redirect_moves_a_paid_show_only_with_its_key(anna: Inside, site
         assert (await refreshed(anna.daemon)).failed == ()
         [followed] = (await feeds.list_feeds()).feeds
         assert followed.url == site.url(stored)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("episodes", "is_moved"), [((2, 3), True), ((1, 3), False), ((), False)])
+async def test_a_redirect_that_drops_an_id_needs_the_recent_episodes(
+    anna: Inside, site: Site, episodes: tuple[int, ...], is_moved: bool
+) -> None:
+    feeds = anna.daemon.import_export.feeds
+    path = "/shows/3f786850e387550fdab836ed"
+    site.answers[path] = told(rss(entry(1), entry(2)))
+    await feeds.add(AddFeedRequest(site.url(path)))
+    site.answers[path] = redirect("/new", "301 Moved Permanently")
+    site.answers["/new"] = told(rss(*(entry(number, guid=f"new{number}") for number in episodes)))
+    for _ in range(2):
+        await refreshed(anna.daemon)
+        [followed] = (await feeds.list_feeds()).feeds
+        assert followed.url == site.url("/new" if is_moved else path)
+        assert (f"add {site.url('/new')} if" in (followed.problem or "")) != is_moved
 
 
 @pytest.mark.slow
