@@ -121,8 +121,15 @@ def test_every_difference_of_every_set_is_found(
     for number, (one, other) in enumerate(pairs):
         assert set(found_there[number].tolist()) == other - one
         assert set(found_here[number].tolist()) == one - other
-        # Never more symbols than a few for each difference.
-        assert decoder.lengths[number] <= 4 * len(one ^ other) + 2 * step + 20
+
+
+@pytest.mark.parametrize("differences", [3, 40])
+def test_a_difference_takes_few_symbols_in_the_mean(differences: int) -> None:
+    """A single set may be unlucky, and take twenty times as many."""
+    chance = np.random.default_rng(differences)
+    there = [chance.integers(0, MASK, differences, dtype=np.uint64) for _ in range(50)]
+    *_, decoder = stream([words(frozenset())] * len(there), there, KEY)
+    assert decoder.lengths.mean() <= 2.5 * differences
 
 
 @pytest.mark.slow
