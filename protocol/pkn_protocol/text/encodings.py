@@ -1,6 +1,7 @@
 """Bytes as text. chardet says which encoding they have."""
 
 import codecs
+import re
 
 _SELF_EVIDENT = (
     *("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"),
@@ -12,6 +13,10 @@ _ONLY_IF_STATED = (
     *("cp1140", "cp424", "cp500", "cp875", "cp1026", "cp273"),
 )
 """Encodings that read plain ASCII as something else, as UTF-7 does with `Alt+PageDown.`."""
+_UNMARKED_UTF16 = ("utf-16-le", "utf-16-be")
+_SAMPLE_BYTES = 4096
+_SIGN_OF_TEXT = re.compile(r"[ \t\r\n]|[!-~]{4}")
+_SIGN_OF_BINARY = re.compile(r"[\x01-\x08\x0e-\x19\x1c-\x1f\x7f-\x9f]")
 
 
 def detect_encoding(data: bytes, *labels: str | None) -> str | None:
@@ -25,7 +30,7 @@ def detect_encoding(data: bytes, *labels: str | None) -> str | None:
         # chardet alone gives up the mark for one stray byte.
         labels = ("utf-8",)
     stated = [*filter(None, map(codec_of, labels))]
-    return chardet.detect(
+    encoding = chardet.detect(
         data,
         max_bytes=len(data) + 1,
         prefer_superset=True,
@@ -34,6 +39,16 @@ def detect_encoding(data: bytes, *labels: str | None) -> str | None:
         exclude_encodings=None if stated else _ONLY_IF_STATED,
         no_match_encoding=stated[0] if stated else "cp1252",
     )["encoding"]
+    is_guessed_utf16 = encoding in _UNMARKED_UTF16 and not any(codec.startswith("utf-16") for codec in stated)
+    if encoding and is_guessed_utf16 and not _reads_as_text(data, encoding):
+        return None
+    return encoding
+
+
+def _reads_as_text(data: bytes, encoding: str) -> bool:
+    """Check a guess of UTF-16, in which almost any two bytes are a letter, such as those of numbers."""
+    sample = data[:_SAMPLE_BYTES].decode(encoding, "replace")
+    return bool(_SIGN_OF_TEXT.search(sample)) and not _SIGN_OF_BINARY.search(sample)
 
 
 def choose_encoding(data: bytes, label: str | None) -> str:

@@ -72,6 +72,22 @@ def test_a_note_is_read_in_its_encoding(text: str, encoding: str, tmp_path: Path
     assert "UTF-" in told and (encoding[:3] != "utf" or encoding[:6].upper() in told)
 
 
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"\0\1qznllffpdnln",
+        struct.pack("<6f", 8.7, 29.3, 15.5, 14.3, 5.7, 21.6),
+        struct.pack("<12H", 284, 200, 217, 32, 188, 117, 215, 224, 152, 214, 194, 263),
+    ],
+    ids=["a header and a word", "fractions", "whole numbers"],
+)
+def test_a_small_binary_file_is_not_taken_for_utf16(data: bytes, tmp_path: Path) -> None:
+    path = tmp_path / "readings.bin"
+    path.write_bytes(data)
+    captured = capture_file(path)
+    assert (captured.kind, captured.data) == (Kind.FILE, data)
+
+
 MISLEADING = st.sampled_from(
     [
         *("Alt+PageDown.", "+/v8-", "~{<:Ky2;S{#,~}", "C:\\a~ 5%", "GIF89a", "%PDF-1.4\n", "ID3", "\n"),
