@@ -370,12 +370,17 @@ def words_on(detail):
     return " ".join(comment["text"] for comment in detail["comments"]) if detail else ""
 
 
+def is_in_own_trash(question):
+    """Outside teams, a deleted question stays in Anna's trash, and everybody else loses it."""
+    return question["trashed"] and question["audience"] == "trusted"
+
+
 def check_agreement(life, asked):
     readers = [node for node in life.nodes if node is not life.bea]
     views = [show(node, asked.item) for node in readers if node is not life.dora or asked.audience == "lab"]
     referrals = [show(life.bea, referral) for referral in asked.referrals]
-    if views[0] is None:
-        assert not any(views) and not any(referrals), f"{asked} is deleted, and still held"
+    if views[0] is None or is_in_own_trash(views[0]):
+        assert not any(views[1:]) and not any(referrals), f"{asked} is deleted, and still held"
         return
     state = views[0]["conversation"]["state"]
     for view in views:
