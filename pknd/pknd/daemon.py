@@ -106,6 +106,8 @@ class Daemon:
         # Before the loops, so that those that wait for peers see the first dials.
         await network.directory.load_saved_peers()
         await network.visibility.load()
+        # It names the introducers, who would else be strangers to the first dials and callers.
+        await network.reach.memory.load()
         listen_setting = await config.setting("listen")
         may_wait = listen_setting.source is SettingSource.FILE
         # Upward: peers' messages go to several subsystems, so the highest of them has the handlers.

@@ -110,7 +110,6 @@ class Reach:
 
     async def run(self) -> None:
         """Send peers updates on who is online, and start due connection attempts, until the daemon stops."""
-        await self.memory.load()
         self._colleague_addresses.dial_saved_colleagues()
         await self.friends.read_invitations()
         await self.addresses.read_interfaces()
