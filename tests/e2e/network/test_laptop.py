@@ -171,5 +171,6 @@ def test_a_link_that_loses_large_packets_is_named(tmp_path: Path) -> None:
             set_firewall(bruno, "chain i { type filter hook input priority 0; meta length > 1400 drop; }")
             anna.publish(os.urandom(12_000).hex(" ", 4), "--to", "trusted")
             wait_for("the cause", lambda: diagnosis(anna) == "stalled-link", seconds=120)
+            wait_for("the cause at the other end", lambda: diagnosis(bruno) == "stalled-link", seconds=120)
             set_firewall(bruno, "")
             wait_for("its end", lambda: not faults(anna), seconds=120)

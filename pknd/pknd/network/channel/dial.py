@@ -33,8 +33,15 @@ from pknd.network.channel.tunnels import Tunnel
 _RESET_NOTICE = Notice("connection reset by peer", code=NoticeCode.CROWDED)
 _CLOSED_NOTICE = Notice("it closed the connection during the handshake", code=NoticeCode.CROWDED)
 _TIMEOUT_NOTICE = Notice("the handshake took too long", code=NoticeCode.CROWDED)
+_STALLED_NOTICE = Notice("the port is open, but TLS was not set up in time", code=NoticeCode.TLS_STALLED)
 DENIED_NOTICE = Notice("this system denies pkn the connection", code=NoticeCode.DIAL_DENIED)
 NONCE_BYTES = 32
+_TLS_SHARE_OF_HANDSHAKE = 0.9
+"""Part of the listener's time limit that a dial gives TLS.
+
+This side gives up first, since the listener's reset looks like that of a crowded one. With a post-quantum
+key, the first message of TLS already fills a packet, so a link that loses large packets stalls here.
+"""
 _PROXY_HEAD_START_SECONDS = 1.0
 _PROXY_RACE_SECONDS = 6.5
 """Time limit for connecting when a proxy is set. It covers both the proxied and the direct attempt.
@@ -90,9 +97,10 @@ class _Connector(aiohttp.TCPConnector):
     Such a socket is registered under a made-up host name. A request to that name then uses the socket.
     """
 
-    def __init__(self, context: ssl.SSLContext) -> None:
+    def __init__(self, context: ssl.SSLContext, tls_seconds: float) -> None:
         super().__init__(limit=0, use_dns_cache=False)
         self._tls_context = context
+        self._tls_seconds = tls_seconds
         self._numbers = itertools.count()
         self._sockets_by_name: dict[str | None, list[tuple[socket.socket, str | None]]] = {}
 
@@ -106,6 +114,12 @@ class _Connector(aiohttp.TCPConnector):
         finally:
             for unused_socket, _ in self._sockets_by_name.pop(name):
                 unused_socket.close()
+
+    async def _wrap_create_connection(
+        self, *args: Any, **kwargs: Any
+    ) -> tuple[asyncio.Transport, ResponseHandler]:
+        # aiohttp has one limit for TCP and TLS, which cannot tell a stalled link from a computer that is off.
+        return await super()._wrap_create_connection(*args, ssl_handshake_timeout=self._tls_seconds, **kwargs)
 
     async def _create_connection(
         self,
@@ -141,7 +155,7 @@ class DialClient:
         self._limits = limits
         self._random_bytes = random_bytes
         self._context = client_context()
-        self._connector = _Connector(self._context)
+        self._connector = _Connector(self._context, limits.handshake_seconds * _TLS_SHARE_OF_HANDSHAKE)
         self._http = aiohttp.ClientSession(
             connector=self._connector,
             cookie_jar=aiohttp.DummyCookieJar(),
@@ -401,6 +415,8 @@ def _describe_os_error(error: OSError) -> str:
         return Notice("network is unreachable", code=NoticeCode.NO_NETWORK)
     if isinstance(error, ConnectionResetError | BrokenPipeError):
         return _RESET_NOTICE
+    if isinstance(error, ConnectionAbortedError) and error.errno is None:  # asyncio's timeout of TLS
+        return _STALLED_NOTICE
     if isinstance(error, ConnectionRefusedError):
         return Notice("connection refused", code=NoticeCode.PORT_CLOSED)
     return os.strerror(error.errno).lower() if error.errno else "not reachable"

@@ -127,7 +127,9 @@ class JoinService:
                     attempt.try_finished.clear()
                     await attempt.try_finished.wait()
                     # A timeout at a busy inviter looks the same as a machine that is off.
-                    is_inviter_busy = _attempt_has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
+                    is_inviter_busy = _attempt_has_problem(
+                        attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER, NoticeCode.TLS_STALLED
+                    )
         is_other_person = all(
             NoticeCode.ANOTHER_PERSON.matches(address_failure.problem) for address_failure in attempt.problems
         )

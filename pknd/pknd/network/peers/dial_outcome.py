@@ -30,6 +30,7 @@ DIAL_ADVICE = {
     NoticeCode.UNKNOWN_HOST: "check its spelling, and that this computer is online",
     NoticeCode.PORT_CLOSED: "start pkn there, or check the port and its firewall",
     NoticeCode.NO_ANSWER: "check that the computer is on, and that its firewall allows this port",
+    NoticeCode.TLS_STALLED: "check that pkn responds there; if large packets get lost, lower the MTU",
     NoticeCode.NO_ROUTE: "check that the computer is on and in this network, and its firewall",
     NoticeCode.NO_NETWORK: "connect this computer to that network or VPN",
     NoticeCode.DIAL_DENIED: ALLOW_NETWORK_ADVICE,

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import socket
 import time
 from collections.abc import AsyncIterator, Callable
 from typing import Any
@@ -14,6 +15,7 @@ from pkn_protocol.records.ids import DeviceId, raw_cid
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.limits import Limits
+from pknd.network.peers.dial_outcome import explain_failure
 from pknd.storage.config.settings import ListenAddress
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party, key_of
@@ -336,3 +338,10 @@ async def test_all_interfaces_share_one_port() -> None:
         assert raised.value.code is CloseCode.SELF
     finally:
         await party.network.stop()
+
+
+async def test_a_stall_during_tls_is_told_from_a_computer_that_is_off(make: PartyFactory) -> None:
+    ada = await make("ada", limits=Limits(handshake_seconds=0.2))
+    with socket.create_server((LOOPBACK, 0)) as silent, pytest.raises(ConnectionError) as raised:
+        await ada.network.dial(*silent.getsockname())
+    assert "large packets" in explain_failure(raised.value).advice
