@@ -201,11 +201,11 @@ def test_each_act_of_a_change_has_its_rule() -> None:
     at, other = Machine("A"), Machine("B")
     acts: dict[str, Act] = {
         "add": Add(other.person, "Bruno", past=False, first=2, role="reader", link=bytes(32)),
-        "remove": Remove(other.person, asked=True),
+        "remove": Remove(other.person, asked=True, floor=9),
         "key": Key(bytes(32)),
         "link": Link(bytes(32), 9),
         "epoch": OldEpoch(bytes(16), 0),
-        "former": Former(other.person),
+        "former": Former(other.person, floor=9),
         "merge": Merge(),
         "reader-link": ReaderLink(bytes(32), 9),
         "counted-link": CountedLink(bytes(32), 9, 15, reader=True),

@@ -125,7 +125,7 @@ def continued() -> ChangeLog:
     old, me = LogCircle(played("A+E"), {}), PEOPLE["D"]
     seat = Add(me, "D", admin=True, continues=True)
     first = sign_change(seat, circle=CIRCLE, author=me, key=DEVICES["D"], time=TIME)
-    return signed(ChangeLog(CIRCLE, first.id).extended([first]), "D", *carried_over(old, me, old.names))
+    return signed(ChangeLog(CIRCLE, first.id).extended([first]), "D", *carried_over(old, me, old.names, {}))
 
 
 def history(name: str, log: ChangeLog) -> dict[str, Any]:

@@ -84,6 +84,8 @@ class Remove:
     """Whether the person wanted to leave, in the form that keeps invitation links open."""
     asked: bool = False
     """Whether the person wanted to leave. Unlike `quit`, this does not keep invitation links open."""
+    floor: int | None = None
+    """The floor of the person's departure, for members who cannot open that record."""
 
 
 @value_class
@@ -201,6 +203,8 @@ class Former:
     name: str = ""
     quit: bool = False
     past: bool = False
+    floor: int | None = None
+    """The floor of the person's departure, for members who cannot open that record."""
 
 
 @value_class
@@ -364,7 +368,8 @@ def _read_act(fields: Fields) -> Act:
                 link if isinstance(link, bytes) and len(link) == KEY_BYTES else None,
             )
         case "remove":
-            act = Remove(_read_person(fields), fields.flag("quit"), fields.take("asked") is True)
+            asked = fields.take("asked") is True
+            act = Remove(_read_person(fields), fields.flag("quit"), asked, _read_floor(fields))
         case "key":
             act = Key(fields.bytes("hash", KEY_BYTES))
         case "link":
@@ -374,7 +379,13 @@ def _read_act(fields: Fields) -> Act:
         case "epoch":
             act = OldEpoch(fields.bytes("tag", TAG_BYTES), fields.integer("number", 0, MAX_EPOCHS))
         case "former":
-            act = Former(_read_person(fields), _read_name(fields), fields.flag("quit"), fields.flag("past"))
+            act = Former(
+                _read_person(fields),
+                _read_name(fields),
+                fields.flag("quit"),
+                fields.flag("past"),
+                _read_floor(fields),
+            )
         case "reader_link" | "counted_link" | "guest" | "follows" | "rename" | "mailbox":
             # Older releases take these for merges, so a malformed one must stay valid.
             with suppress(BadField):
@@ -413,6 +424,13 @@ def _read_person(fields: Fields) -> AuthorId:
     return AuthorId(fields.bytes("person", KEY_BYTES))
 
 
+def _read_floor(fields: Fields) -> int | None:
+    # Older releases accept any value here.
+    with suppress(BadField):
+        return fields.optional_integer("floor", 0, TIME_MOST)
+    return None
+
+
 def _read_name(fields: Fields) -> str:
     # Printable characters differ among versions of Unicode, so a name must not decide on validity.
     return member_name(fields.text("name", MEMBER_NAME_BYTES, least=0))
@@ -424,8 +442,14 @@ def _act_fields(act: Act) -> dict[str, Value | None]:
         case Add(person, name, admin, past, first, continues, role, link):
             fields = {"act": "add", "person": person, "name": member_name(name), "admin": admin, "past": past}
             fields |= {"first": first, "continues": continues or None, "role": role, "link": link}
-        case Remove(person, quits, asked):
-            fields = {"act": "remove", "person": person, "quit": quits, "asked": asked or None}
+        case Remove(person, quits, asked, floor):
+            fields = {
+                "act": "remove",
+                "person": person,
+                "quit": quits,
+                "asked": asked or None,
+                "floor": floor,
+            }
         case Key(key_hash):
             fields = {"act": "key", "hash": key_hash}
         case Link(key, until):
@@ -447,12 +471,13 @@ def _act_fields(act: Act) -> dict[str, Value | None]:
             fields = {"act": "lost", "retraction": retraction.block, "final": final}
         case OldEpoch(tag, number):
             fields = {"act": "epoch", "tag": tag, "number": number}
-        case Former(person, name, quits, past):
+        case Former(person, name, quits, past, floor):
             fields = {
                 "act": "former",
                 "person": person,
                 "name": member_name(name),
                 "quit": quits,
                 "past": past,
+                "floor": floor,
             }
     return fields

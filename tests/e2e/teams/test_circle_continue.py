@@ -18,8 +18,9 @@ from tests.support.authoring import text_of
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, key, meet, readable, write
 from tests.support.settling import settle
-from tests.support.sharing import keep_up, keys_at
+from tests.support.sharing import keep_up, keys_at, rows
 from tests.support.titles import titles
+from tests.support.wiki import unaware_of, wiki
 
 pytestmark = pytest.mark.slow
 
@@ -251,6 +252,51 @@ async def test_pages_from_before_the_founder_joined_stay_editable(
         await editor.daemon.items.service.edit(page, EditRequest(title="Manual"))
         await settle()
         assert titles(dario) == {"Manual"}
+        if case == "chain":
+            assert titles(chiara) == {"Handbook", "Manual"}
+
+
+async def add_without_past(admin: Inside, newcomer: Inside) -> None:
+    await newcomer.daemon.social.people.trust(key(admin), petname=admin.name)
+    await meet(newcomer, admin)
+    await admin.daemon.social.circles.add("aero", CircleRequest((key(newcomer),)))
+    await settle()
+
+
+@pytest.mark.parametrize(
+    ("strict", "joins_first", "kept"),
+    [(False, False, {"Early"}), (True, True, {"Early"}), (True, False, set())],
+    ids=["ordinary", "strict", "strict before he joined"],
+)
+async def test_a_founder_without_the_past_keeps_a_former_members_work_but_accepts_none(
+    tmp_path: Path, strict: bool, joins_first: bool, kept: set[str]
+) -> None:
+    dario = Inside("Dario", tmp_path)
+    async with wiki(tmp_path, "Anna", "Bruno", "Chiara") as people, dario.running() as d:
+        anna, bruno, chiara = people
+        await write(bruno, "Early", "aero")
+        await settle()
+        if joins_first:
+            await add_without_past(anna, dario)
+        removal = anna.daemon.social.circles.remove(
+            "aero", CircleRequest(("Bruno",), strict=strict, yes=True)
+        )
+        async with unaware_of(removal, people, bruno, chiara):
+            # Only a strict removal withholds what is dated back.
+            bruno.offset = -60_000 if strict else 1000
+            await write(bruno, "Late", "aero")
+            await meet(bruno, chiara)
+            await settle()
+        assert rows(chiara, "SELECT id FROM record WHERE kind = 'note' AND NOT understood")
+        assert titles(chiara) == {"Early"}
+        if not joins_first:
+            dario.offset = anna.offset = 60_000
+            await add_without_past(anna, dario)
+        await anna.stop()
+        await d.social.circles.continue_circle("aero", YES)
+        await admit(dario, chiara, yes=True)
+        await settle()
+        assert titles(chiara) == kept
 
 
 async def test_the_old_teams_later_edit_stays_out_of_a_continuation(team: Team) -> None:

@@ -1,9 +1,11 @@
 """A continuation has the audience of its circle, and shares no change with it."""
 
-from pkn_protocol.teams.changes import Remove, sign_change
-from pkn_protocol.teams.continuing import may_offer
+import pytest
+
+from pkn_protocol.teams.changes import Former, Remove, sign_change
+from pkn_protocol.teams.continuing import logged_floor, may_offer
 from pkn_protocol.teams.team import LogCircle
-from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, continued, played
+from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, continued, founded, lost, played, signed
 
 
 def test_changes_from_two_roots_never_count_together() -> None:
@@ -29,3 +31,17 @@ def test_a_removed_founder_is_heard_only_by_people_who_are_out_or_have_no_admin(
             may_offer(LogCircle(continued(), {}), LogCircle(played(f"A+E {story}"), {}), PEOPLE["E"])
             is offered
         )
+
+
+@pytest.mark.parametrize("act", [Remove(PEOPLE["D"], asked=True, floor=9), Former(PEOPLE["D"], floor=9)])
+def test_a_floor_counts_only_if_an_admin_stated_it_in_office(act: Remove | Former) -> None:
+    stated = signed(founded(), "B", act)
+    assert logged_floor(stated, PEOPLE["C"]) is None
+    for ending in (Remove(PEOPLE["B"]), lost("B", final=False)):
+        assert logged_floor(signed(stated, "A", ending), PEOPLE["D"]) == 9
+        assert logged_floor(signed(founded(), "A", ending).extended(stated.changes), PEOPLE["D"]) is None
+
+
+def test_a_member_who_quits_states_no_floor() -> None:
+    log = signed(founded(), "D", Remove(PEOPLE["D"], quit=True, floor=9))
+    assert logged_floor(log, PEOPLE["D"]) is None

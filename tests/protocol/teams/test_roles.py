@@ -144,7 +144,7 @@ def test_only_admins_make_links_for_readers_and_sections_and_a_continuation_keep
     write(anna, Add(dario.person, role="reader"))
     assert anna.team.open_links(0) == [b"w" * 32, b"r" * 32] and anna.team.reader_links == {b"r" * 32}
     assert anna.team.build_link_act(b"r" * 32, 0) == ReaderLink(b"r" * 32, 0)
-    acts = list(carried_over(anna.team, chiara.person, {}))
+    acts = list(carried_over(anna.team, chiara.person, {}, {}))
     assert Follows(OTHER_TEAM) in acts
     assert [(one.person, one.role) for one in acts if isinstance(one, Add)] == [(dario.person, "reader")]
     write(anna, Remove(chiara.person))
@@ -160,7 +160,7 @@ def test_only_admins_rename_and_all_agree_on_the_name() -> None:
     for one, other in ((anna, bruno), (bruno, anna)):
         one.log = one.log.extended(other.log.changes)
     assert anna.team.all_names == bruno.team.all_names and len(anna.team.all_names) == 3
-    assert Rename("wings") in carried_over(anna.team, dario.person, {})
+    assert Rename("wings") in carried_over(anna.team, dario.person, {}, {})
     write(anna, Rename("kites"), Remove(bruno.person))
     write(bruno, Rename("late"), Rename("later"), Rename("latest"))
     anna.log = anna.log.extended(bruno.log.changes)
