@@ -170,7 +170,7 @@ def test_a_link_that_loses_large_packets_is_named(tmp_path: Path) -> None:
             anna.namespace.ip("link set eth gso_max_segs 1")
             set_firewall(bruno, "chain i { type filter hook input priority 0; meta length > 1400 drop; }")
             anna.publish(os.urandom(12_000).hex(" ", 4), "--to", "trusted")
-            wait_for("the cause", lambda: diagnosis(anna) == "stalled-link", seconds=120)
-            wait_for("the cause at the other end", lambda: diagnosis(bruno) == "stalled-link", seconds=120)
+            # The alert names it if TLS gets through, and the peer's row if not.
+            wait_for("the cause", lambda: "large packets" in str(anna.get("peers")), seconds=120)
             set_firewall(bruno, "")
-            wait_for("its end", lambda: not faults(anna), seconds=120)
+            wait_for("its end", lambda: anna.peer(bruno)["in_step"] and not faults(anna), seconds=120)

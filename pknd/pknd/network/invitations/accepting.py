@@ -121,7 +121,9 @@ class JoinService:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(BUSY_INVITER_WAIT_SECONDS):
                 is_awaiting_reply = attempt.is_trying and attempt.saved.is_secret_sent
-                is_inviter_busy = is_awaiting_reply or _attempt_has_problem(attempt, NoticeCode.CROWDED)
+                is_inviter_busy = is_awaiting_reply or _attempt_has_problem(
+                    attempt, NoticeCode.CROWDED, NoticeCode.TLS_STALLED
+                )
                 is_tor_slow = self._joiner.goes_through_tor(content) and not via_mailbox
                 while (is_inviter_busy or is_tor_slow) and not (attempt.is_over or attempt.awaits_admin):
                     attempt.try_finished.clear()

@@ -194,7 +194,8 @@ class JoinAttempt:
     def is_unanswered(self) -> bool:
         """Whether the last try failed because of the network, with no answer from any host."""
         problems = [address_failure.problem for address_failure in self.problems]
-        is_answered = self.admin_addresses or NoticeCode.CROWDED.matches(*problems)
+        is_port_open = NoticeCode.CROWDED.matches(*problems) or NoticeCode.TLS_STALLED.matches(*problems)
+        is_answered = self.admin_addresses or is_port_open
         return not is_answered and any(code.matches(*problems) for code in DIAL_ADVICE)
 
     @property

@@ -75,7 +75,6 @@ class Dialer:
         has_moved: Callable[[], Awaitable[bool]] | None = None,
         wall_clock: Callable[[], int] = int,
         on_wrong_device: Callable[[DeviceId, Address, DeviceId], Awaitable[None]] | None = None,
-        on_stalled: Callable[[DeviceId], None] = lambda device: None,
     ) -> None:
         """Create a dialer without targets.
 
@@ -88,10 +87,7 @@ class Dialer:
 
         `on_wrong_device` is awaited when another device has answered at an address. Its arguments are the
         expected device, the address, and the device that answered.
-
-        `on_stalled` is called when a device was not reached, and TLS stalled at one of its addresses.
         """
-        self._on_stalled = on_stalled
         self._on_wrong_device = on_wrong_device
         self._call_scope = call_scope
         self._has_moved = has_moved
@@ -438,10 +434,8 @@ class Dialer:
 
     async def _race_addresses(self, dial: Dial, outcomes: set[DialOutcome]) -> DeviceId | None:
         wrong_devices: dict[Address, DeviceId] = {}
-        failure_codes: set[NoticeCode | None] = set()
 
         def on_failure(address: Address, failure: DialFailure) -> None:
-            failure_codes.add(failure.code)
             outcomes.add(failure.outcome)
             self._plan.on_address_failed(dial.key, address, failure, self._wall_clock())
             if failure.answering_device:
@@ -466,8 +460,6 @@ class Dialer:
             if address in allowed
         }
         connection = await race_dials(attempts, on_failure)
-        if connection is None and dial.expected_device and NoticeCode.TLS_STALLED in failure_codes:
-            self._on_stalled(dial.expected_device)
         for address, device in wrong_devices.items():
             if dial.expected_device and self._on_wrong_device:
                 await self._on_wrong_device(dial.expected_device, address, device)

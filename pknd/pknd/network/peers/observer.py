@@ -129,11 +129,7 @@ class NetworkObserver:
             self._matched_devices.remove(device)
             self._stall_counts.pop(device, None)
         elif end is not None and (end.code is CloseCode.TOO_SLOW or end == CONNECTION_LOST):
-            self.note_stall(device)
-
-    def note_stall(self, device: DeviceId) -> None:
-        """Count a connection that broke before it was in step, or already during TLS."""
-        self._stall_counts[device] = self._stall_counts.get(device, 0) + 1
+            self._stall_counts[device] = self._stall_counts.get(device, 0) + 1
 
     def stalled_devices(self) -> frozenset[DeviceId]:
         """Return the devices whose connections keep breaking before anything is in step."""
