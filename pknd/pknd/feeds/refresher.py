@@ -172,6 +172,8 @@ class FeedRefresher:
                 f"there is no feed at {hide_password(address)}",
                 "look on the site for a link called RSS, Atom or feed, and add that address",
             )
+        # No episodes are stored yet that would show whether a lost id was a key. The next check decides.
+        response = replace(response, moved_to=None) if _drops_id(url, response) else response
         response = _without_lossy_move(url, response)
         response, facts, notice = await self._follow_move(StoredFeed(0, url), response, facts)
         # The target of a temporary redirect may work only for minutes.

@@ -418,6 +418,15 @@ async def test_a_redirect_moves_a_paid_show_only_with_its_key(anna: Inside, site
 
 
 @pytest.mark.slow
+async def test_adding_a_feed_keeps_the_id_that_a_redirect_drops(anna: Inside, site: Site) -> None:
+    site.answers["/public"] = told(rss(entry(1)))
+    site.answers["/3f786850e387550f"] = redirect("/public", "301 Moved Permanently")
+    url = site.url("/3f786850e387550f")
+    [added] = (await anna.daemon.import_export.feeds.add(AddFeedRequest(url))).added
+    assert added.url == url
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(("episodes", "is_moved"), [((2, 3), True), ((1, 3), False), ((), False)])
 async def test_a_redirect_that_drops_an_id_needs_the_recent_episodes(
     anna: Inside, site: Site, episodes: tuple[int, ...], is_moved: bool
