@@ -5,6 +5,7 @@ A continuation is a new log for the same circle, begun by a new founder.
 
 from collections.abc import Iterator, Mapping
 
+from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.changes import (
     READER,
@@ -58,8 +59,16 @@ def logged_floor(log: ChangeLog, person: AuthorId) -> int | None:
         act.floor
         for change, act in acts
         if act.person == person and act.floor is not None and _was_signed_in_office(log, change)
+        if not _is_ahead_of_later_change(log, change, act.floor)
     ]
     return max(floors, default=None)
+
+
+def _is_ahead_of_later_change(log: ChangeLog, change: Change, floor: int) -> bool:
+    """Tell whether a wrong clock has dated a floor. Its departure is corrected, but a change never is."""
+    return any(
+        floor > later.time + REFUSED_AHEAD_MS and log.knows(later.id, change.id) for later in log.changes
+    )
 
 
 def _was_signed_in_office(log: ChangeLog, change: Change) -> bool:

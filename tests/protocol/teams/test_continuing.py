@@ -5,7 +5,7 @@ import pytest
 from pkn_protocol.teams.changes import Former, Remove, sign_change
 from pkn_protocol.teams.continuing import logged_floor, may_offer
 from pkn_protocol.teams.team import LogCircle
-from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, continued, founded, lost, played, signed
+from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, TIME, continued, founded, lost, played, signed
 
 
 def test_changes_from_two_roots_never_count_together() -> None:
@@ -40,6 +40,11 @@ def test_a_floor_counts_only_if_an_admin_stated_it_in_office(act: Remove | Forme
     for ending in (Remove(PEOPLE["B"]), lost("B", final=False)):
         assert logged_floor(signed(stated, "A", ending), PEOPLE["D"]) == 9
         assert logged_floor(signed(founded(), "A", ending).extended(stated.changes), PEOPLE["D"]) is None
+
+
+def test_a_floor_from_the_future_is_ignored() -> None:
+    log = signed(founded(), "B", Remove(PEOPLE["D"], asked=True, floor=2 * TIME))
+    assert logged_floor(signed(log, "A", Remove(PEOPLE["C"])), PEOPLE["D"]) is None
 
 
 def test_a_member_who_quits_states_no_floor() -> None:
