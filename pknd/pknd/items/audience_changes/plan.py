@@ -475,7 +475,7 @@ def _plan_transcripts(
     db: sqlite3.Connection, replaced: Sequence[ReplacedItem], new_audience: str, people: PeopleView
 ) -> list[ReplacedItem]:
     """Choose the user's transcripts of the recordings that readers lose, since these have the same words."""
-    withdrawn = [one.version for one in replaced if one.fate is OriginalFate.RETRACTED]
+    withdrawn = [item.version for item in replaced if item.fate is OriginalFate.RETRACTED]
     transcripts = []
     for file in filter(is_transcript, companions_left_behind(db, withdrawn)):
         state = state_of(db, file.record.item_id)
