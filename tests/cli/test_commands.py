@@ -490,7 +490,7 @@ def test_a_piped_text_may_have_any_encoding(encoding: str, run: Run, daemon: Fak
     [
         (b"", "is empty"),
         (b"\x89PNG\r\n\x1a\n" + bytes(9), "is not text"),
-        (b"---\naudience: private\n---\ntext\1\0\0\0", "is not text"),
+        (b"---\naudience: private\n---\n" + ("Appended words.\n" * 3).encode("utf-16-le"), "is not text"),
         (b"x" * (2**21 + 1), "save the text as a file"),
     ],
 )

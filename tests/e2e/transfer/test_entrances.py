@@ -78,7 +78,7 @@ EXEMPT_FIELDS = {
         warning_id wrong mine not_mine show""",
     "They give peers no content.": """
         address addresses backup_folder hint invitation max_disk q query question secret server value
-        words""",
+        words next_file""",
 }
 OTHER_ROUTES = {
     "Their plans keep the file back (test_unseen_content.py).": """
