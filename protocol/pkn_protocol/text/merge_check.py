@@ -142,7 +142,8 @@ def _find_misplaced(
     """
     numbers, _ = match_lines(side.lines, lines)
     neighbours = _find_neighbours(side, numbers)
-    intact_tables = _find_intact_tables(lines, side, numbers)
+    settled_numbers = {own: number for own, number in numbers.items() if number not in disputed}
+    intact_tables = _find_intact_tables(lines, side, settled_numbers)
     for own_number, number in numbers.items():
         own = side.lines[own_number]
         line = lines[number]

@@ -231,3 +231,10 @@ def test_what_a_cutting_left_out_does_not_go(kept: list[bool]) -> None:
 def test_what_a_cutting_rewords_or_adds_is_taken() -> None:
     part = "Mine:\n\nBake at 240 degrees.\n\nLet it rest.\n"
     assert with_left_out(BASE, part) == ("Mine:\n\n" + BASE.replace("230", "240") + "\nLet it rest.\n")
+
+
+def test_a_replaced_column_conflicts_together_with_its_head() -> None:
+    table = "| Part | {} |\n| --- | --- |\n| Nut | {} |\n| Bolt | {} |\n| Pin | {} |\n".format
+    replaced, edited = table("Stock", 70, 80, 90), table("Price", 5, 2, 3)
+    merged = merge_texts(table("Price", 1, 2, 3), replaced, edited, ("", ""))
+    assert merged.text == f"<<<<<<<\n{replaced}=======\n{edited}>>>>>>>\n"
