@@ -389,6 +389,21 @@ def test_a_newcomer_is_shown_no_earlier_trash_unless_she_is_an_admin(anna, tmp_p
         assert trash(bea) == ["Hob", "Carla"]
 
 
+def test_a_trasher_whose_clock_is_behind_hides_no_page_from_its_writer(anna, tmp_path):
+    anna.pkn("team", "new", "lab")
+    with running(bea := InsideNode("Bea", tmp_path)):
+        bea.pkn("join", anna.pkn("invite", "--team", "lab")["invitation"])
+        settle()
+        page = bea.publish("# Hob\n", "--to", "lab", "--kind", "page")
+        settle()
+        anna.inside.pass_time(-3 * DAY)
+        anna.pkn("trash", "add", page)
+        settle()
+        assert trash(bea) == ["Hob"]
+        bea.pkn("trash", "restore", page)
+        assert trash(bea) == []
+
+
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("audience", ["trusted", "public"])
 def test_a_reader_with_0_14_loses_it_and_gets_it_back(anna, tmp_path, audience):

@@ -4,14 +4,18 @@
 import sqlite3
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import ITEM_KINDS
+from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.teams.team import LogCircle
 from pknd.storage.store.settings import OWNER, OWNER_SQL
 from pknd.storage.store.social.teams import known_circle
 
-# What she has trashed herself stays visible, even if her clock is behind that of the admin who added her.
+_WORK_KINDS_SQL = ", ".join(f"'{kind}'" for kind in sorted({*ITEM_KINDS, PLACE}))
+# What she has written or trashed stays visible, even if the trasher's clock is behind that of the admin who
+# added her.
 _IS_EARLIER_TRASH = (
-    "{0}.trashed < {1} AND NOT EXISTS (SELECT 1 FROM record AS trashing WHERE trashing.item = {0}.item"
-    f" AND trashing.kind = 'place' AND +trashing.author = {OWNER_SQL})"
+    "{0}.trashed < {1} AND NOT EXISTS (SELECT 1 FROM record AS work WHERE work.item = {0}.item"
+    f" AND work.kind IN ({_WORK_KINDS_SQL}) AND +work.author = {OWNER_SQL})"
 )
 
 
