@@ -134,8 +134,16 @@ def _differences(team: Team):
     views = {one.name: _view(team, one) for one in team.peers}
     for name, view in views.items():
         for key, value in view.items():
+            if value is None and _is_earlier_trash(team, name, key):
+                continue
             if value != views["Ann"][key]:
                 yield f"{name} sees {key} as {value}, and Ann as {views['Ann'][key]}"
+
+
+def _is_earlier_trash(team: Team, name: str, page: str) -> bool:
+    """Tell whether a page may be hidden from a member, since its trashing is dated before they joined."""
+    trashed = (show(team.admin, page) or {}).get("trashed")
+    return trashed is not None and trashed < team.joined_ms[name]
 
 
 def _view(team: Team, node):

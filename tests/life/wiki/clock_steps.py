@@ -30,6 +30,7 @@ def add_under_a_wrong_clock(team: Team, at: Node) -> None:
     team.befriend(new)
     team.tell(new, "is added")
     added = ask(team.admin, "POST", "circles", CIRCLE, "add", people=[new.id], past=True)
+    team.note_joining(new)
     assert new.id in {member["id"] for member in added["members"]}
     team.correct_clocks()
     wait_for("Eve to be a member", lambda: is_member(new))

@@ -13,6 +13,7 @@ from tests.support import settling
 from tests.support.harness import Node
 from tests.support.live import editor
 from tests.support.machines import meet
+from tests.support.released import ReleasedNode
 from tests.support.wiki import Member
 
 _REST_SECONDS = 1.0
@@ -20,8 +21,10 @@ _REST_SECONDS = 1.0
 
 
 def write_together(team: Team, at: Node) -> None:
-    need(at in team.peers)
-    other = team.one_of(one for one in team.peers if one is not at)
+    # This process would upgrade a release's home.
+    writers = [one for one in team.peers if not isinstance(one, ReleasedNode)]
+    need(at in writers)
+    other = team.one_of(one for one in writers if one is not at)
     page, seen = team.page_at(at, circle=CIRCLE)
     # The words go to the end of the last line, which must be one that stays.
     last = seen["text"].rstrip("\n").rpartition("\n")[2]

@@ -352,6 +352,7 @@ def _admit(team: Team, name: str, *, past: bool) -> None:
     team.tell(new, f"joins {'with' if past else 'without'} the past")
     team.befriend(new)
     ask(team.admin, "POST", "circles", CIRCLE, "add", people=[new.id], past=past)
+    team.note_joining(new)
     wait_for(f"{name} to be a member", lambda: is_member(new))
 
 

@@ -2,6 +2,7 @@
 
 import random
 import signal
+import time
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
@@ -98,6 +99,8 @@ class Team:
         self.secrets: dict[str, Secret] = {}
         self.without_past: dict[str, int] = {}
         """The step at which each such member joined."""
+        self.joined_ms: dict[str, float] = {}
+        """The admin's time just after she added each member."""
         self.backups: dict[str, Path] = {}
         self.watched_then: dict[str, set[str]] = {}
         """The pages that each member watched at their backup."""
@@ -128,7 +131,13 @@ class Team:
         ask(self.admin, "POST", "circles", CIRCLE, "new", people=people)
         ask(self.admin, "POST", "circles", BOARD, "new", people=people[:2], team=CIRCLE)
         for one in self.members:
+            self.note_joining(one)
             wait_for(f"{one.name} to be a member", partial(is_member, one))
+
+    def note_joining(self, node: Node) -> None:
+        self.joined_ms[node.name] = (
+            time.time() * 1000 + self.skipped_ms + self.clock_errors.get(self.admin, 0)
+        )
 
     def close(self) -> None:
         for one in self.everybody:
