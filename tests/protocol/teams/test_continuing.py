@@ -5,7 +5,8 @@ import pytest
 from pkn_protocol.teams.changes import Former, Remove, sign_change
 from pkn_protocol.teams.continuing import logged_floor, may_offer
 from pkn_protocol.teams.team import LogCircle
-from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, TIME, continued, founded, lost, played, signed
+from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, continued, founded, lost, played, signed
+from tests.vectors.relayed import TIME
 
 
 def test_changes_from_two_roots_never_count_together() -> None:
