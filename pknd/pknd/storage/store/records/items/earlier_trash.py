@@ -4,18 +4,16 @@
 import sqlite3
 
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import ITEM_KINDS
-from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.teams.team import LogCircle
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST
 from pknd.storage.store.settings import OWNER, OWNER_SQL
 from pknd.storage.store.social.teams import known_circle
 
-_WORK_KINDS_SQL = ", ".join(f"'{kind}'" for kind in sorted({*ITEM_KINDS, PLACE}))
 # What she has written or trashed stays visible, even if the trasher's clock is behind that of the admin who
 # added her.
 _IS_EARLIER_TRASH = (
     "{0}.trashed < {1} AND NOT EXISTS (SELECT 1 FROM record AS work WHERE work.item = {0}.item"
-    f" AND work.kind IN ({_WORK_KINDS_SQL}) AND +work.author = {OWNER_SQL})"
+    f" AND work.kind IN ({ITEM_KIND_LIST}, 'place') AND +work.author = {OWNER_SQL})"
 )
 
 
