@@ -50,6 +50,8 @@ class Repository:
         """Paths and words that have had to do with kept-back ones. They may wait too."""
         self.doubtful_folders: set[str] = set()
         """Folders that pkn has put in doubt, or that have had only doubtful files."""
+        self.doubted_words: set[str] = set()
+        """The words of files that pkn has put in doubt. The doubt follows them to another name."""
         self.renamed_journals: list[str] = []
         """Ignored folders under the names that the second clone gave them. Their later files are kept."""
         self.may_doubt = False
@@ -290,8 +292,10 @@ class Repository:
 
     def note_stated_doubts(self, names: set[str]) -> None:
         """Accept that files wait in doubt, but only after a folder has lost files."""
-        folders = {name.partition("/")[0] for name in names if self.is_ordinary(name.rpartition("/")[0])}
-        assert self.may_doubt or not folders, "\n".join([f"doubts without a cause: {names}", *self.log])
+        new_names = {name for name in names if self.doubted_words.isdisjoint(self.words[name])}
+        folders = {name.partition("/")[0] for name in new_names if self.is_ordinary(name.rpartition("/")[0])}
+        assert self.may_doubt or not folders, "\n".join([f"doubts without a cause: {new_names}", *self.log])
+        self.doubted_words.update(*(self.words[name] for name in names))
         self.doubtful_folders |= folders
         self.note_doubts()
 
