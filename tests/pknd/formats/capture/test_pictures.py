@@ -76,8 +76,9 @@ def test_city_and_street_are_blanked_in_a_tiff() -> None:
 
 
 @pytest.mark.parametrize("kind", ["TIFF", "DNG", "NEF"])
-def test_a_raw_picture_loses_owner_and_serial_or_counts_as_uncleaned(kind: str) -> None:
-    fields: dict[int, object] = {0x013B: "Zoe", 0x8769: {0xA431: "serial-4471", 0x927C: b"maker's note"}}
+def test_a_raw_picture_loses_date_owner_and_serial_or_counts_as_uncleaned(kind: str) -> None:
+    exif = {0xA431: "serial-4471", 0x927C: b"maker's note", 0x9003: "2026:05:04 10:11:12"}
+    fields: dict[int, object] = {0x013B: "Zoe", 0x0132: "2026:06:07 08:09:10", 0x8769: exif}
     if kind != "TIFF":
         fields[0x014A] = 0
     if kind == "DNG":
@@ -86,7 +87,7 @@ def test_a_raw_picture_loses_owner_and_serial_or_counts_as_uncleaned(kind: str) 
     Image.new("L", (64, 40), 7).save(written, "TIFF", tiffinfo=fields)
     data = written.getvalue()
     clean = strip_camera_metadata(data)
-    assert all(word in data and word not in clean for word in (b"Zoe", b"serial-4471"))
+    assert all(word in data and word not in clean for word in (b"Zoe", b"serial-4471", b"2026:"))
     assert (b"maker's note" in clean) is may_reveal_location(reader_of(data), len(data)) is (kind == "NEF")
     assert Image.open(BytesIO(clean)).tobytes() == Image.open(written).tobytes()
 
@@ -286,12 +287,27 @@ def test_what_cannot_be_cleaned_is_told() -> None:
 @pytest.mark.slow
 @pytest.mark.needs("ffmpeg")
 @pytest.mark.parametrize("tag", [f"location={LOCATION}", "title=Pond"])
-def test_a_converted_film_s_location_is_told(tmp_path: Path, tag: str) -> None:
-    film = tmp_path / "pond.mkv"
-    source = ["-f", "lavfi", "-i", "color=size=16x16:duration=0.1", "-c:v", "ffv1"]
-    subprocess.run(["ffmpeg", "-v", "error", *source, "-metadata", tag, film], check=True)
-    data = film.read_bytes()
-    assert may_reveal_location(reader_of(data), len(data)) is (LOCATION in tag)
+def test_a_converted_recordings_location_is_told(tmp_path: Path, tag: str) -> None:
+    files = [tmp_path / f"pond.{suffix}" for suffix in ("mkv", "ogg", "flac", "mp3", "flv", "wmv")]
+    outputs = [word for file in files for word in ("-metadata", tag, file)]
+    subprocess.run(["ffmpeg", "-v", "error", "-f", "lavfi", "-i", "sine=duration=0.1", *outputs], check=True)
+    for file in files:
+        data = file.read_bytes()
+        assert may_reveal_location(reader_of(data), len(data)) is (LOCATION in tag), file.name
+
+
+@pytest.mark.parametrize(
+    ("head", "notes"),
+    [
+        (b"RIFF\0\0\0\0AVI LIST", b"IDIT\x1a\0\0\0MON MAY 04 10:11:12 2026"),
+        (b"RIFF\0\0\0\0AVI LIST", b"LIST\x20\1\0\0ncdt"),
+        (b"\0\0\0\0G\x40\0\x10", bytes.fromhex("17ee8c60f84d11d98cd60800200c9a66") + b"MDPM"),
+    ],
+)
+def test_a_cameras_notes_in_avi_and_avchd_are_told(head: bytes, notes: bytes) -> None:
+    plain = head + b"frame" * 100
+    assert not may_reveal_location(reader_of(plain), len(plain))
+    assert may_reveal_location(reader_of(plain + notes), len(plain + notes))
 
 
 def test_pieces_are_read_as_one_file() -> None:

@@ -15,6 +15,7 @@ from pknd.formats.capture.traces.pictures import (
     png_changes,
     webp_changes,
 )
+from pknd.formats.capture.traces.recordings import has_camera_tags
 from pknd.formats.capture.traces.tiff import is_tiff, tiff_changes
 
 _HEAD_BYTES = 16
@@ -22,8 +23,6 @@ _JPEG_METADATA_SEARCH_BYTES = 128 * 1024
 """Number of bytes at the start of a JPEG that are searched for metadata. A camera's metadata fits in them."""
 _UNCLEANABLE_SIGNATURES = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+", b"8BPS\0", b"\0\0\0\x0cjP  ")
 """Formats that may have a GPS location: Fuji's and Sigma's raw files, BigTIFF, Photoshop and JPEG 2000."""
-_MATROSKA_SIGNATURE = b"\x1aE\xdf\xa3"
-_MATROSKA_TAG_SEARCH_BYTES = 1024 * 1024
 
 
 @value_class
@@ -51,13 +50,10 @@ def plan_cleaning(read: ReadAt, size: int, *, location_only: bool = False) -> Cl
         elif is_tiff(head):
             changes, is_complete = tiff_changes(read, location_only=location_only)
             return CleaningPlan(pieces_of(changes, size), is_complete)
-        elif head.startswith(_MATROSKA_SIGNATURE):
-            # Converters copy a phone's location into the tags, at either end of an MKV or WebM.
-            offsets = (0, max(size - _MATROSKA_TAG_SEARCH_BYTES, 0))
-            has_location = any(b"LOCATION" in read(offset, _MATROSKA_TAG_SEARCH_BYTES) for offset in offsets)
-            return CleaningPlan(is_location_free=not has_location)
+        elif head.startswith(_UNCLEANABLE_SIGNATURES):
+            return CleaningPlan(is_location_free=False)
         else:
-            return CleaningPlan(is_location_free=not head.startswith(_UNCLEANABLE_SIGNATURES))
+            return CleaningPlan(is_location_free=not has_camera_tags(head, read, size))
         return CleaningPlan(pieces_of(changes, size))
     except BadFormat, struct.error, LookupError:
         return CleaningPlan(is_location_free=False)

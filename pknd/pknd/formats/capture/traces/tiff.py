@@ -1,4 +1,4 @@
-"""Removal of location, owner and serial numbers from TIFF pictures and TIFF-based raw camera formats."""
+"""Removal of location, date, owner and serial numbers from TIFF pictures and TIFF-based raw formats."""
 
 import struct
 from collections.abc import Iterator
@@ -20,6 +20,10 @@ _OWNER_TAGS = frozenset({0x010D, 0x013B, 0x013C, 0x8298, 0x9C9D, 0xA430, 0xA437,
 """Tags that name the artist, the holder of the copyright, the camera's owner, the computer or the file."""
 _SERIAL_TAGS = frozenset({0xA420, 0xA431, 0xA435, 0xC62F, 0xFDE9})
 """Tags with the number of the picture, the camera or the lens."""
+_DATE_TAGS = frozenset(
+    {0x0132, 0x9003, 0x9004, 0x9010, 0x9011, 0x9012, 0x9290, 0x9291, 0x9292, 0x882A, 0xC71B}
+)
+"""Tags with the times of taking and saving the picture, their time zones, and their fractions of a second."""
 _MAKER_NOTE_TAGS = frozenset({0x927C, 0xC634})
 """Tags in each maker's own format, with serial numbers and sometimes a town. Most raw files need them."""
 _EXIF_TAG = 0x8769
@@ -52,7 +56,7 @@ def tiff_changes(read: ReadAt, *, location_only: bool) -> tuple[list[Change], bo
     byte_order = _BYTE_ORDERS[read(0, 2)]
     entries, is_intact = _read_all_entries(read, byte_order, with_exif=not location_only)
     tags = {tag for tag, *_ in entries}
-    erased_tags = _METADATA_TAGS | _OWNER_TAGS | _SERIAL_TAGS
+    erased_tags = _METADATA_TAGS | _OWNER_TAGS | _SERIAL_TAGS | _DATE_TAGS
     if _DNG_TAG in tags or not _is_raw(read, entries):
         erased_tags |= _MAKER_NOTE_TAGS
     changes: set[Change] = set()  # Several entries may share one value.
