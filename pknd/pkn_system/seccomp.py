@@ -8,7 +8,7 @@ import errno
 import os
 import struct
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import NamedTuple
 
 assert sys.platform == "linux"
@@ -110,8 +110,12 @@ ATTRIBUTE_CALLS = {
     "lremovexattr": CallNumbers(198, 15),
     "fremovexattr": CallNumbers(199, 16),
     "removexattrat": CallNumbers(466, 466),
+    "file_setattr": CallNumbers(469, 469),
 }
-"""The calls that change a file's mode, owner, dates or access list. Landlock does not cover them."""
+"""The calls that change a file's mode, owner, dates, flags or access list. Landlock does not cover them."""
+_IOCTL_CALL = CallNumbers(16, 29)
+_FLAG_REQUESTS = (0x40086602, 0x401C5820)
+"""FS_IOC_SETFLAGS and FS_IOC_FSSETXATTR, the requests of ioctl by which chattr changes a file's flags."""
 
 _SECCOMP_CALL = CallNumbers(317, 277)
 _AUDIT_ARCH_BY_PROCESSOR = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
@@ -124,6 +128,7 @@ _RETURN_ALLOW = 0x7FFF0000
 _RETURN_REFUSAL = 0x00050000 | errno.ENOSYS
 _OFFSET_OF_NUMBER = 0
 _OFFSET_OF_ARCH = 4
+_OFFSET_OF_SECOND_ARGUMENT = 24
 _BPF_LOAD = 0x20
 _BPF_JUMP_IF_EQUAL = 0x15
 _BPF_JUMP_IF_AT_LEAST = 0x35
@@ -171,15 +176,14 @@ def allow_only_computing() -> None:
 
 
 def refuse_sockets_and_attributes() -> None:
-    """Refuse `SOCKET_CALLS` and `ATTRIBUTE_CALLS` in the calling thread, and in its children."""
+    """Refuse `SOCKET_CALLS`, `ATTRIBUTE_CALLS` and `_FLAG_REQUESTS` in this thread and its children."""
     _install_filter(SOCKET_CALLS | ATTRIBUTE_CALLS, listed=_RETURN_REFUSAL, other=_RETURN_ALLOW, flags=0)
 
 
 def _install_filter(calls: Mapping[str, CallNumbers], *, listed: int, other: int, flags: int) -> None:
     if (processor := known_processor()) is None:
         raise OSError(errno.ENOSYS, "the system calls of this processor are unknown")
-    numbers = (getattr(call, processor) for call in calls.values())
-    code = _compile_filter(_AUDIT_ARCH_BY_PROCESSOR[processor], numbers, listed, other)
+    code = _compile_filter(processor, calls, listed, other)
     buffer = ctypes.create_string_buffer(code)
     program = struct.pack("HP", len(code) // _INSTRUCTION.size, ctypes.addressof(buffer))
     forbid_new_privileges()
@@ -187,18 +191,25 @@ def _install_filter(calls: Mapping[str, CallNumbers], *, listed: int, other: int
         raise OSError(errno.ESRCH, f"thread {thread} cannot take the filter")
 
 
-def _compile_filter(audit_arch: int, numbers: Iterable[int | None], listed: int, other: int) -> bytes:
+def _compile_filter(processor: str, calls: Mapping[str, CallNumbers], listed: int, other: int) -> bytes:
     instructions = [
         (_BPF_LOAD, 0, 0, _OFFSET_OF_ARCH),
-        (_BPF_JUMP_IF_EQUAL, 1, 0, audit_arch),
+        (_BPF_JUMP_IF_EQUAL, 1, 0, _AUDIT_ARCH_BY_PROCESSOR[processor]),
         (_BPF_RETURN, 0, 0, _RETURN_REFUSAL),
         (_BPF_LOAD, 0, 0, _OFFSET_OF_NUMBER),
         (_BPF_JUMP_IF_AT_LEAST, 0, 1, _FIRST_X32_CALL),
         (_BPF_RETURN, 0, 0, _RETURN_REFUSAL),
     ]
-    for number in numbers:
-        if number is not None:
+    for call in calls.values():
+        if (number := getattr(call, processor)) is not None:
             instructions += [(_BPF_JUMP_IF_EQUAL, 0, 1, number), (_BPF_RETURN, 0, 0, listed)]
+    instructions += [
+        (_BPF_JUMP_IF_EQUAL, 1, 0, getattr(_IOCTL_CALL, processor)),
+        (_BPF_RETURN, 0, 0, other),
+        (_BPF_LOAD, 0, 0, _OFFSET_OF_SECOND_ARGUMENT),
+    ]
+    for request in _FLAG_REQUESTS:
+        instructions += [(_BPF_JUMP_IF_EQUAL, 0, 1, request), (_BPF_RETURN, 0, 0, _RETURN_REFUSAL)]
     instructions.append((_BPF_RETURN, 0, 0, other))
     return b"".join(_INSTRUCTION.pack(*instruction) for instruction in instructions)
 

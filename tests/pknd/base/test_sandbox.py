@@ -31,9 +31,11 @@ CHANGES = [
     "os.utime('note', (0, 0))",
     "os.chown('note', -1, -1)",
     "os.setxattr('note', 'user.mark', b'')",
+    # As `chattr +d`, which hides a file from some backups.
+    "fcntl.ioctl(os.open('note', os.O_RDONLY), 0x40086602, (0x80040).to_bytes(8, 'little'))",
 ]
 PROBE = """
-import os, resource, socket, sys, threading
+import fcntl, os, resource, socket, sys, threading
 os.chdir(sys.argv[1])
 statements = [compile(statement, "probe", "exec") for statement in sys.argv[2:]]
 def probe():
@@ -169,7 +171,7 @@ def test_the_numbers_are_those_of_the_kernels_headers(processor: str) -> None:
     definitions = re.findall(r"#define __NR(?:3264)?_(\w+)\s+(\d+)", header.read_text())
     numbers = {name: int(number) for name, number in definitions}
     numbers.setdefault("newfstatat", numbers.get("fstatat", -1))
-    # Headers before Linux 6.13 lack these.
-    numbers = {"fchmodat2": 452, "setxattrat": 463, "removexattrat": 466} | numbers
+    # Headers before Linux 6.17 lack these.
+    numbers = {"fchmodat2": 452, "setxattrat": 463, "removexattrat": 466, "file_setattr": 469} | numbers
     for name, call in (COMPUTING_CALLS | SOCKET_CALLS | ATTRIBUTE_CALLS).items():
         assert getattr(call, processor) == numbers.get(name), name
