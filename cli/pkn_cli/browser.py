@@ -5,9 +5,15 @@ from urllib.parse import urlsplit
 import click
 
 from pkn_cli.output.command_hints import shell_command
+from pkn_protocol.control.status import BrowserRequest
 
 
-def has_browser() -> bool:
+def browser_request(item: str | None = None, *, is_printed: bool = False) -> BrowserRequest:
+    """Ask for an address. A printed one is for a tunnel, which may belong to another account."""
+    return BrowserRequest(item, any_account=is_printed or not _has_browser())
+
+
+def _has_browser() -> bool:
     import webbrowser
 
     try:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import click
 
-from pkn_cli.browser import has_browser, open_page
+from pkn_cli.browser import browser_request, open_page
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import format_age, format_time
@@ -12,7 +12,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.phones import PAIR_PHONE, PHONES, UNPAIR_PHONE, Pairing, Phone
-from pkn_protocol.control.status import CLOSE_BROWSER, OPEN_BROWSER, BrowserRequest
+from pkn_protocol.control.status import CLOSE_BROWSER, OPEN_BROWSER
 
 
 @command(
@@ -52,9 +52,7 @@ def _open_or_close(app: App, item: str | None, *, no_browser: bool) -> None:
     if item == "off":
         address = app.call_for_result(CLOSE_BROWSER).url
     else:
-        # A printed address is for a tunnel, which may belong to another account than the daemon.
-        request = BrowserRequest(item, any_account=no_browser or not has_browser())
-        address = app.call_for_result(OPEN_BROWSER, request).url
+        address = app.call_for_result(OPEN_BROWSER, browser_request(item, is_printed=no_browser)).url
     if address is None:
         app.note("the page is closed, and all browsers are forgotten")
     elif no_browser:

@@ -13,6 +13,7 @@ import pytest
 
 from pkn_cli.desktop.tab import Tab, View
 from pkn_system import system
+from tests.support.harness import Node, running
 from tests.support.inside import Inside
 
 pytestmark = pytest.mark.skipif(
@@ -44,6 +45,17 @@ async def test_a_cookie_serves_only_the_account_that_signed_in(
         page = entrance.partition("/enter/")[0] + "/people"
         assert (await asyncio.to_thread(get, user, page, cookie)).status == 200
         assert (await asyncio.to_thread(get, BEN, page, cookie)).status == 403
+
+
+@pytest.mark.slow
+@pytest.mark.needs("no desktop")
+@pytest.mark.parametrize("words", [("web",), ("up", "--web")])
+def test_without_a_browser_the_address_serves_a_tunnel(tmp_path, monkeypatch, words) -> None:
+    for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER", "TERM"):
+        monkeypatch.delenv(name, raising=False)
+    with running(anna := Node("Anna", tmp_path)):
+        address = anna.run(*words).stdout.splitlines()[-1]
+        assert "Set-Cookie" in get(CARLA, address).headers
 
 
 def test_the_icons_tab_waits_for_its_user(monkeypatch: pytest.MonkeyPatch) -> None:
