@@ -145,6 +145,7 @@ def test_where_nobody_trusts_anybody_quotas_hold_and_nothing_is_relayed(tmp_path
                 mover = nodes[0]
                 mover.host.join(second)
                 mover.host.give_address("10.77.1.2")
+                mover.pkn("visible", "on")
                 waited(
                     "what he wrote himself",
                     lambda: notes_held(zoe, [authors[0]])[0] > 0,
