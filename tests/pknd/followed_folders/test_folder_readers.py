@@ -151,6 +151,27 @@ async def test_later_files_of_a_followed_folder_get_the_new_readers(tmp_path: Pa
         assert await garden.shared() == await titles_for(garden.one, "public") == {"Pay", "Tax", "Vat"}
 
 
+@pytest.mark.parametrize("new_name", [None, "wages.md"])
+async def test_a_narrowed_notes_file_frees_its_name_on_leaving(tmp_path: Path, new_name: str | None) -> None:
+    pay = "# Pay\n\nEverybody in the workshop gets four percent more from the first of March on.\n"
+    async with following(tmp_path, {"leek.md": "# Leek\n", "pay.md": pay}, "trusted") as garden:
+        item = (await garden.items())["Pay"].item
+        await garden.one.daemon.items.audience_changer.change(item, ReadersRequest("private"))
+        if new_name:
+            (garden.folder / "pay.md").rename(garden.folder / new_name)
+            await garden.rests()
+        else:
+            (garden.folder / "pay.md").unlink()
+            await garden.becomes("Leek")
+        write(garden.folder, {"pay.md": "# Tolls\n\nThe bridge takes coins.\n"})
+        await garden.rests()
+        assert await garden.shared() == {"Leek", "Tolls"}
+
+        write(garden.folder, {"copy.md": pay + "\nDo not tell yet.\n"})
+        await garden.rests()
+        assert await garden.shared() == {"Leek", "Tolls"}
+
+
 async def test_a_plan_that_has_changed_is_not_carried_out(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     notes = write(tmp_path / "notes", {"beds/leek.md": "# Leek\n"})

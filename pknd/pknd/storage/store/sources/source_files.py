@@ -232,11 +232,14 @@ def update_source_details(db: sqlite3.Connection, files: Iterable[SourceFile]) -
 def move_source(db: sqlite3.Connection, old: Path, new: Path) -> None:
     query = "UPDATE OR REPLACE source SET path = ? WHERE path = ? AND gone = 0"
     db.execute(query, (os.fsencode(new), os.fsencode(old)))
+    _free_path(db, old)
 
 
 def mark_gone(db: sqlite3.Connection, sources: Iterable[Source], now: int) -> None:
     """Note that files are gone, which frees their paths. An item with another file just loses this one."""
     for source in sources:
+        if not source.gone:
+            _free_path(db, source.path)
         row = "path = :path AND gone = 0 AND item = :item"
         values = {"path": os.fsencode(source.path), "item": source.item, "now": now, "fate": Fate.OPEN}
         if len(sources_of(db, source.item)) > 1:
@@ -247,6 +250,11 @@ def mark_gone(db: sqlite3.Connection, sources: Iterable[Source], now: int) -> No
                 f" gone = (SELECT max(:now, max(gone) + 1) FROM source WHERE path = :path) WHERE {row}",
                 values,
             )
+
+
+def _free_path(db: sqlite3.Connection, path: Path) -> None:
+    """Let a new file have a path. A change to fewer readers has marked it, by retracting the old item."""
+    lift_bans(db, [_hash_path(path)])
 
 
 def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
