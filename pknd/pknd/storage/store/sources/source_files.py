@@ -232,14 +232,11 @@ def update_source_details(db: sqlite3.Connection, files: Iterable[SourceFile]) -
 def move_source(db: sqlite3.Connection, old: Path, new: Path) -> None:
     query = "UPDATE OR REPLACE source SET path = ? WHERE path = ? AND gone = 0"
     db.execute(query, (os.fsencode(new), os.fsencode(old)))
-    _free_path(db, old)
 
 
 def mark_gone(db: sqlite3.Connection, sources: Iterable[Source], now: int) -> None:
     """Note that files are gone, which frees their paths. An item with another file just loses this one."""
     for source in sources:
-        if not source.gone:
-            _free_path(db, source.path)
         row = "path = :path AND gone = 0 AND item = :item"
         values = {"path": os.fsencode(source.path), "item": source.item, "now": now, "fate": Fate.OPEN}
         if len(sources_of(db, source.item)) > 1:
@@ -252,11 +249,6 @@ def mark_gone(db: sqlite3.Connection, sources: Iterable[Source], now: int) -> No
             )
 
 
-def _free_path(db: sqlite3.Connection, path: Path) -> None:
-    """Let a new file have a path. A change to fewer readers has marked it, by retracting the old item."""
-    lift_bans(db, [_hash_path(path)])
-
-
 def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
     """Delete the rows of a retracted item's source files, and mark the files as retracted.
 
@@ -267,14 +259,19 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
         for mark in _content_marks(source.file):
             mark.put(db, b"")
         if not source.gone:
-            _path_mark(source.path).put(db, b"")
+            _ban_path(db, source.path)
             _path_mark(source.path).of(item).put(db, b"")
-            BANNED_PATH.of(_hash_path(source.path)).put(db, b"".join(map(_hash_path, source.path.parents)))
     db.execute("DELETE FROM source WHERE item = ?", (item,))
     TRASHED_SOURCES.of(item).remove(db)
     forget_former_item(db, item)
     forget_standalone(db, item)
     forget_imported(db, item, {source.path for source in sources})
+
+
+def _ban_path(db: sqlite3.Connection, path: Path, fingerprint: bytes = b"") -> None:
+    """Keep files at a path out of imports, until `find_vacated_bans` finds the path empty."""
+    _path_mark(path).put(db, fingerprint)
+    BANNED_PATH.of(_hash_path(path)).put(db, b"".join(map(_hash_path, path.parents)))
 
 
 def find_vacated_bans(db: sqlite3.Connection, folder: Path, present: Iterable[str | Path]) -> set[bytes]:
@@ -391,8 +388,10 @@ def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
 
 def save_retracted_fingerprint(db: sqlite3.Connection, source: Source, fingerprint: bytes) -> None:
     """Keep the fingerprint of a retracted file's text, until that file is published again."""
-    mark = _mark(b"text", fingerprint) if source.gone else _path_mark(source.path)
-    mark.put(db, fingerprint)
+    if source.gone:
+        _mark(b"text", fingerprint).put(db, fingerprint)
+    else:
+        _ban_path(db, source.path, fingerprint)
 
 
 def retracted_fingerprints(db: sqlite3.Connection) -> list[bytes]:
