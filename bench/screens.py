@@ -107,8 +107,8 @@ def visitor_of(node: AnyNode) -> Visitor:
 def screens(node: AnyNode, visitor: Visitor) -> dict[str, Callable[[], object]]:
     """Name the ways to show each screen."""
     views = {name: partial(visitor.load, path) for name, path in _VIEWS.items()}
-    [oldest_note] = notes(1, size=_NOTE_BYTES).values()
-    word = max(oldest_note.partition("\n")[0].split(), key=len)
+    *_, oldest_team_page = notes(AUDIENCES.index(TEAM) + 1, size=_NOTE_BYTES).values()
+    word = max(oldest_team_page.partition("\n")[0].split(), key=len)
     views["titles for a word"] = partial(visitor.load, f"/complete/titles?to={TEAM}&q={quote(word)}")
     return {**views, **{f"`pkn {command}`": partial(node.pkn, *command.split()) for command in _COMMANDS}}
 
