@@ -143,9 +143,9 @@ async def test_only_files_with_the_same_readers_folder_and_name_join(tmp_path: P
 
         words = await give(words, "public")
         assert await transcripts(ben, talk) == ["Talk.srt"]
-        talk = await give(talk, "trusted")
+        words = await give(words, "trusted")
         assert await transcripts(ben, talk) == [] and not (await seen(ben, words)).recordings
-        await give(words, "trusted")
+        talk = await give(talk, "trusted")
         assert await transcripts(ben, talk) == ["Talk.srt"]
         await publish(ann, tmp_path / "b" / "talk.wav", sound(3))
         assert await transcripts(ann, talk) == []
