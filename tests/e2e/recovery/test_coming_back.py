@@ -152,6 +152,7 @@ def memory_folder(tmp_path):
         yield folder
 
 
+@pytest.mark.needs("posix")
 async def test_a_backup_in_memory_does_not_count_even_if_it_once_did(anna, memory_folder):
     await write(anna, "Diary", "private")
     await anna.config.set("backup_folder", str(memory_folder))

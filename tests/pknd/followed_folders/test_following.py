@@ -11,6 +11,7 @@ import pytest
 from pkn_protocol.control.exporting import SiteRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, ImportSummary
+from pkn_system import system
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.followed_folders import follower
@@ -40,7 +41,8 @@ async def test_changes_go_out_as_one_version_and_a_renamed_file_stays_the_same_i
                 {"4913": "", "leek.md~": LEEK, ".leek.md.swp": b"b0VIM", "new": LEEK + f"Line {number}.\n"},
             )
             (notes / "4913").unlink()
-            (notes / "new").replace(notes / "leek.md")
+            # Windows refuses while pkn reads the old file, so this tries again.
+            system.rename(notes / "new", notes / "leek.md")
             await asyncio.sleep(REST / 10)
         (notes / "kale.md").rename(notes / "winter.md")
         write(notes, {"winter.md": KALE.replace("# Kale", "# Winter") + "\nSo does spinach.\n"})

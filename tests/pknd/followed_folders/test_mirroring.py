@@ -195,8 +195,8 @@ async def test_a_link_follows_an_alias_and_other_notes_stay(tmp_path: Path) -> N
 
         async def find_target() -> str:
             await garden.rests()
-            links = {Path(place).name: links for place, (_, links) in (await describe(garden.one)).items()}
-            return Path(links["a.md"].get("[[Tree]]", "")).name
+            _, links = (await describe(garden.one))["//a.md"]
+            return links.get("[[Tree]]", "").lstrip("/")
 
         write(garden.folder, {"b.md": alias + note("B")})
         assert await find_target() == "b.md" and not (await garden.state()).notes
