@@ -8,7 +8,7 @@ from enum import Enum, auto
 
 from pkn_cli.failures import Failure
 
-RELEASE = "0.15.0"
+RELEASE = "0.16.0"
 """The version in pyproject.toml. Importing `importlib.metadata` to read it would slow down each command."""
 
 

@@ -29,6 +29,7 @@ RELEASES = {
     "0.12.0": "3ea59cc1c46466d1e1d9dd7feee57085eacd54c0",
     "0.13.0": "8d875cb3700a2fc7d5dbf6c67924e5feff2f1ad4",
     "0.14.0": "4dae2d4a8ef34672d0020a402ac71f434a5c3d7f",
+    "0.15.0": "aa231b964816667df38dc1157f07d6ab34eafe30",
 }
 NEWEST_RELEASE = list(RELEASES)[-1]
 BRIDGE = "0.14.0"
