@@ -6,6 +6,7 @@ import random
 import pytest
 
 from pknd.search.passages.item_passages import PassageSelector
+from pknd.search.presenting.contents_pages import is_mostly_links
 from tests.support.documents import workbook
 from tests.support.folders import write
 from tests.support.harness import running
@@ -89,6 +90,7 @@ def test_a_contents_page_is_weak_beside_the_notes_that_it_lists(anna, tmp_path):
     lists = {
         "README.md": "# Bee notes\n\n- [Weigh a hive](weigh.md)\n- [Mark a queen](mark.md)\n",
         "map.md": "# Map\n\n- [[Weigh a hive]]\n- [[Mark a queen]], best in May\n",
+        "visit.md": "# Visit\n\nTopic: [[Weigh a hive]]\n\nMarta and I agreed on a new scale.\n",
         "web.md": "# Elsewhere\n\n- [Weigh a hive](https://example.org/weigh)\n",
     }
     anna.pkn("import", str(write(tmp_path / "bees", notes | lists)), "--to", "private", "--yes")
@@ -101,10 +103,25 @@ def test_a_contents_page_is_weak_beside_the_notes_that_it_lists(anna, tmp_path):
         "Weigh a hive": False,
         "Bee notes": True,
         "Map": True,
+        "Visit": False,
         "Elsewhere": False,
     }
     assert not weak_by_title("bee notes")["Bee notes"]
     assert not weak_by_title("queen best")["Map"]
+
+
+@pytest.mark.parametrize(
+    ("text", "is_contents"),
+    [
+        ("---\ntags: [overview, beekeeping]\n---\n# All about the bees\n\n- [[Hives]]\n- [[Queens]]", True),
+        ("## [Hives](hives.md)\n## [Queens](queens.md)\n\nSee above.", True),
+        ("1. [蜂箱の重さ](a.md)\n2. [女王蜂](b.md) 五月", True),
+        ("Client: [[Acme]]\nPresent: [[Dana]], [[Tom]]\n\n- [ ] I send Dana a brief.", False),
+        ("[Acme](clients/retail/europe/acme-online-retail.md)\n\nThey stay on Postgres.", False),
+    ],
+)
+def test_a_contents_page_consists_mostly_of_links(text, is_contents):
+    assert is_mostly_links(text) == is_contents
 
 
 @pytest.mark.parametrize("name", ["costs.xlsx", "costs.csv"])

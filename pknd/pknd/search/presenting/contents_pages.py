@@ -9,8 +9,10 @@ from pkn_protocol.control.query import Hit
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.limits import LINKS
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.targets import name_key
+from pkn_protocol.records.targets import name_key, unpack_targets
+from pkn_protocol.search.documents import plain_terms
 from pkn_protocol.search.passage_lines import shown_lines
 from pkn_protocol.search.passages import Passage, WordFinder
 from pknd.search.query_state import QueryState
@@ -21,13 +23,17 @@ _LINK = lazy_pattern(
 """Matches a link to a note, with its target as the last group."""
 _ENTRY = lazy_pattern(r"[^\[\n]{0,30}+\[")
 """Matches a line that begins with a link, after a bullet, a number or a date."""
+_PARTS = lazy_pattern(r"(?m)\A---\n(?s:.*?)\n---$|^#++ [^\[\n]*+$|(\[[^\[\]]*+\])(?:\]|\([^()]*+\))|(\w++)")
+"""Matches front matter, a heading without links, a link with its label as a group, or a word as a group."""
+_MAX_STEMS_PER_LINK = 12
+"""An entry of a table of contents has a title and a path, and a sketch counts the stems of both."""
 _MIN_SHARE_OF_BEST = 0.8
 """A further passage with this share matches as well as the first. A long list has many with one word."""
 _SHARED_FILE_NAMES = ("index", "readme")
 
 
 def is_contents_page(db: sqlite3.Connection, state: QueryState, cid: Cid, hits: Mapping[Cid, Hit]) -> bool:
-    """Tell whether the best lines of a quoted hit only link to other `hits`, and its title says less."""
+    """Tell whether a hit is mostly links, its best lines lead to other `hits`, and its title says less."""
     hit = hits[cid]
     if hit.span is None or hit.media_type != "text/markdown" or hit.remarks or len(hits) < 2:
         return False
@@ -48,16 +54,32 @@ def is_contents_page(db: sqlite3.Connection, state: QueryState, cid: Cid, hits: 
         # A peer's passage has no markup, so a line counts as a link if it is the title of its author's note.
         titles = {body_of(note).title for note in notes if note.author == state.records[cid].record.author}
         lines = [line.text.removeprefix("• ") for line in shown_lines(hit) if line.marks]
-        return bool(lines) and max(lines, key=lambda line: len(finder.terms_in(line))) in titles
+        best_line = max(lines, key=lambda line: len(finder.terms_in(line)), default=None)
+        return best_line in titles and _seems_mostly_links(state.records[cid].record)
 
     def links_to_notes(line: str) -> bool:
         matching = {link[0] for link in _LINK.finditer(line) if finder.find(link[0])}
         has_other_words = finder.find(_LINK.sub(" ", line))
         return bool(matching) and not has_other_words and matching <= {*_find_linked(line, notes)}
 
-    if not links_to_notes(text[hit.span.start : hit.span.end]):
+    if not links_to_notes(text[hit.span.start : hit.span.end]) or not is_mostly_links(text):
         return False
     return all(map(links_to_notes, _best_lines(text, state.passage_of(db, cid, further=True))))
+
+
+def is_mostly_links(text: str) -> bool:
+    """Tell whether more of a text's letters stand in links than outside them, apart from its headings."""
+    parts = _PARTS.findall(text)
+    letters_in_links = sum(map(str.isalnum, "".join(label for label, _ in parts)))
+    return letters_in_links > sum(len(word) for _, word in parts)
+
+
+def _seems_mostly_links(version: Record) -> bool:
+    """Judge a text that only a peer has by its record, which tells its length and some of its links."""
+    item = body_of(version)
+    link_count = max(len(item.links), len(unpack_targets(item.targets)))
+    is_short_for_its_links = plain_terms(version).length <= _MAX_STEMS_PER_LINK * link_count
+    return link_count >= LINKS or (link_count > 1 and is_short_for_its_links)
 
 
 def _best_lines(text: str, passage: Passage | None) -> Iterator[str]:
