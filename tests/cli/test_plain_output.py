@@ -127,9 +127,7 @@ def test_query_gives_every_warning_and_one_advice_unless_a_result_is_good(
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     lines = screen("query", "drag", "--timeout", "10")
     assert "· friend · just now" in lines[1]
-    assert " ".join(lines).endswith(
-        " ".join(["1 result; searched this computer; the search went to Carla", *ending])
-    )
+    assert " ".join(lines).endswith(" ".join(["1 result; the search went to Carla", *ending]))
 
 
 @pytest.mark.parametrize(

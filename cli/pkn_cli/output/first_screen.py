@@ -6,9 +6,9 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.hits import head_rows, hit_rows, quoted_rows, tail_rows
-from pkn_cli.output.terminal import dim
-from pkn_cli.output.wrapping import count_free_rows
+from pkn_cli.output.hits import head_rows, headline, hit_rows, quoted_rows, tail_rows
+from pkn_cli.output.terminal import dim, terminal_width
+from pkn_cli.output.wrapping import count_free_rows, wrap
 from pkn_protocol.control.query import Hit
 
 _MIN_HITS = 3
@@ -22,12 +22,12 @@ _RESULT_DISCOUNT = 0.7
 
 
 class Screen(NamedTuple):
-    """The hits that are shown, and the rows that show them."""
+    """The hits that are shown, also by title alone, and the rows that show them."""
 
     hits: Sequence[Hit]
     rows: list[str]
     counts_rest: bool = False
-    """Whether the last row counts the hits that are not shown."""
+    """Whether the last row counts the hits: those that are not shown, or else all."""
 
 
 class _Slot(NamedTuple):
@@ -57,31 +57,35 @@ def all_hits(hits: Sequence[Hit]) -> Screen:
     return Screen(hits, rows[1:])
 
 
-def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str) -> Screen:
-    """Show as much of the hits as fits the terminal beside the lines of `notes`, and a line about the rest.
+def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str, reach: str = "") -> Screen:
+    """Show as much of the hits as fits the terminal beside the lines of `notes`, and a row about the rest.
 
-    Weak hits are left out, and the first three others always stay. Passages compete for the remaining rows.
+    Passages get the rows first, and further titles those that remain. The last row ends with `reach`.
     """
-    free_rows = count_free_rows(notes)
-    if free_rows is None:
+    free_rows = count_free_rows(notes, has_gap=False)
+    if free_rows is None or not hits:
         return all_hits(hits)
-    painter = _Painter(hits, option_for_all)
+    painter = _Painter(hits, option_for_all, reach)
+    limits = _share_rows(painter, free_rows)
+    longest_first = (painter.paint(limits, title_count) for title_count in range(len(hits), 0, -1))
+    return next((screen for screen in longest_first if len(screen.rows) <= free_rows), painter.paint(limits))
+
+
+def _share_rows(painter: _Painter, free_rows: int) -> _Limits:
+    """Let the passages compete for the rows. Weak hits get none, and the first three others always stay."""
     limits: _Limits = {_Slot(number, 0): 1 for number, _ in enumerate(painter.hits[:_MIN_HITS])}
-    screen = painter.paint(limits)
     closed = set[_Slot]()
     for _, slot, rows in sorted(_list_bids(painter.hits), key=lambda bid: -bid.worth):
         predecessor = _Slot(slot.hit, slot.passage - 1) if slot.passage else _Slot(max(0, slot.hit - 1), 0)
         if slot in closed or predecessor not in limits:
             continue
-        larger_screen = painter.paint(limits | {slot: rows})
-        is_too_high = len(larger_screen.rows) > free_rows
+        is_too_high = len(painter.paint(limits | {slot: rows}).rows) > free_rows
         if not is_too_high:
             # A whole passage stays whole, also if a later one is put before it.
             limits[slot] = None if painter.is_whole(slot, limits | {slot: rows}) else rows
-            screen = larger_screen
         if is_too_high or limits[slot] is None:
             closed.add(slot)
-    return screen
+    return limits
 
 
 def _list_bids(hits: Sequence[Hit]) -> Iterator[_Bid]:
@@ -100,30 +104,39 @@ def _list_bids(hits: Sequence[Hit]) -> Iterator[_Bid]:
 class _Painter:
     """Maker of the screen for given limits on the rows of each passage."""
 
-    def __init__(self, hits: Sequence[Hit], option_for_all: str) -> None:
+    def __init__(self, hits: Sequence[Hit], option_for_all: str, reach: str) -> None:
         self.hits = [hit for hit in hits if not hit.weak]
-        self._weak_count = len(hits) - len(self.hits)
+        self._weak_hits = [hit for hit in hits if hit.weak]
         self._option_for_all = option_for_all
+        self._reach = reach
         self._head = cache(lambda number: head_rows(number + 1, self.hits[number]))
         self._tail = cache(lambda number, limit: tail_rows(self.hits[number], limit))
         self._rows = cache(lambda number, limits: quoted_rows(self.hits[number], limits))
 
-    def paint(self, limits: _Limits) -> Screen:
-        shown = self.hits[: len({slot.hit for slot in limits})]
+    def paint(self, limits: _Limits, title_count: int = 0) -> Screen:
+        quoted_count = len({slot.hit for slot in limits})
         rows = []
-        for number in range(len(shown)):
+        for number in range(quoted_count):
             limit = limits[_Slot(number, 0)]
             rows += ["", *self._head(number)]
             rows += self._rows(number, _limits_of(number, limits))
             rows += self._tail(number, limit)
-        rest = []
-        if more_count := len(self.hits) - len(shown):
-            rest.append(count(more_count, "more result"))
-        if self._weak_count:
-            rest.append(f"{self._weak_count} weaker {'match' if self._weak_count == 1 else 'matches'}")
-        if rest:
-            rows += ["", dim(f"{' and '.join(rest)}; {self._option_for_all} shows all")]
-        return Screen(shown, rows[1:], counts_rest=bool(rest))
+        hits = [*self.hits, *self._weak_hits]
+        shown = hits[: quoted_count + title_count]
+        footer = [headline(rank, hit) for rank, hit in enumerate(shown[quoted_count:], quoted_count + 1)]
+        if rest := hits[len(shown) :]:
+            footer += self._count_rows(_describe_rest(rest), f"{self._option_for_all} shows all")
+        elif footer:
+            footer += self._count_rows(count(len(hits), "result"), f"{self._option_for_all} quotes all")
+        elif self._reach:
+            footer += self._count_rows(count(len(hits), "result"))
+        if footer:
+            rows += ["", *footer]
+        return Screen(shown, rows[1:], counts_rest=bool(footer))
+
+    def _count_rows(self, *clauses: str) -> list[str]:
+        text = "; ".join(filter(None, (*clauses, self._reach)))
+        return [dim(row) for row in wrap(text, terminal_width() or len(text))]
 
     def is_whole(self, slot: _Slot, limits: _Limits) -> bool:
         """Tell whether a higher limit would add no row, neither to a passage nor to its hit's comment."""
@@ -131,6 +144,12 @@ class _Painter:
             return False
         unlimited = _limits_of(slot.hit, limits | {slot: None})
         return self._rows(slot.hit, _limits_of(slot.hit, limits)) == self._rows(slot.hit, unlimited)
+
+
+def _describe_rest(hits: Sequence[Hit]) -> str:
+    if all(hit.weak for hit in hits):
+        return count(len(hits), "weaker match", "weaker matches")
+    return count(len(hits), "more result")
 
 
 def _limits_of(hit: int, limits: _Limits) -> tuple[int | None, ...]:

@@ -51,20 +51,21 @@ def preview_hits(hits: Sequence[Hit]) -> Iterator[None]:
         # The cursor cannot return to a line that has left the screen.
         visible_hits = hits[: max(0, height - _PREVIEW_RESERVED_ROWS)]
     for rank, hit in enumerate(visible_hits, 1):
-        click.echo(_headline(rank, hit))
+        click.echo(headline(rank, hit))
     yield
     if visible_hits:
         click.echo(f"\x1b[{len(visible_hits)}A\x1b[J", nl=False, color=True)  # ECMA-48 CUU and ED
 
 
-def _headline(rank: int, hit: Hit) -> str:
+def headline(rank: int, hit: Hit) -> str:
+    """Return the row with a result's rank, reference and title. The title of a weak one is not bold."""
     reference = ref_of(hit)
     prefix = f"{rank:2}  {reference}  "
     title = title_of(f"{hit.title} › {hit.section}" if hit.section else hit.title)
     width = terminal_width()
     if width is not None:
         title = clip(title, width - len(prefix))
-    return f"{rank:2}  {accent(reference)}  {bold(title)}"
+    return f"{rank:2}  {accent(reference)}  {title if hit.weak else bold(title)}"
 
 
 def hit_rows(rank: int, hit: Hit) -> list[str]:
@@ -75,7 +76,7 @@ def hit_rows(rank: int, hit: Hit) -> list[str]:
 
 def head_rows(rank: int, hit: Hit) -> list[str]:
     """Return a row with a result's rank, reference and title, and those with its author, age and tags."""
-    return [_headline(rank, hit), *_indented(_dim_rows(_SEPARATOR.join(_list_hit_details(hit))))]
+    return [headline(rank, hit), *_indented(_dim_rows(_SEPARATOR.join(_list_hit_details(hit))))]
 
 
 def quoted_rows(hit: Hit, limits: Sequence[int | None]) -> list[str]:

@@ -19,8 +19,8 @@ BOLD_ON, BOLD_OFF = "\x01", "\x02"
 """Zero-width marks around bold words. Other people's text cannot contain them, since it is sanitized."""
 _BOLD_MARK_REMOVAL_TABLE = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
 _SPACES_OR_WORD_PATTERN = re.compile(r" +|[^ ]+")
-_RESERVED_ROWS = 3
-"""The rows of the typed command, of the gap below the results, and of the next prompt."""
+_RESERVED_ROWS = 2
+"""The rows of the typed command and of the next prompt."""
 
 
 def wrap(text: str, max_width: int, *, indent: str = "") -> list[str]:
@@ -62,10 +62,13 @@ def wrap_for_stream(stream: TextIO, text: str) -> str:
     return text if max_width is None else "\n".join(wrap(text, max_width))
 
 
-def count_free_rows(notes: Iterable[str]) -> int | None:
-    """Count the terminal's rows that remain for results beside the lines of `notes`. A pipe has no limit."""
+def count_free_rows(notes: Iterable[str], *, has_gap: bool = True) -> int | None:
+    """Count the terminal's rows that remain for results beside the lines of `notes`. A pipe has no limit.
+
+    With `has_gap`, an empty row follows the results.
+    """
     height = terminal_height()
-    return None if height is None else height - count_rows(filter(None, notes)) - _RESERVED_ROWS
+    return None if height is None else height - count_rows(filter(None, notes)) - _RESERVED_ROWS - has_gap
 
 
 def count_rows(lines: Iterable[str]) -> int:

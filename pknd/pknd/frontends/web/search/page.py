@@ -60,7 +60,10 @@ class SearchPage:
         result = self.result
         if result is None or self.pending_names:
             return ""
-        clauses = [result.local_reach(), *result.reach()] if result.searched_teams else result.reach()
+        if self.items:
+            clauses = [result.short_reach(), *result.team_gaps()]
+        else:
+            clauses = [result.local_reach(), *result.reach()] if result.searched_teams else result.reach()
         sentences = [as_sentence(clause) for clause in clauses]
         if result.offered_teams:
             sentences.append(f"Your searches do not go to {join_with_and(list(result.offered_teams))} yet.")
