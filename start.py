@@ -107,13 +107,15 @@ class Installation:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="uv run start.py", description=__doc__, allow_abbrev=False)
     parser.add_argument("--assistants", action="store_true", help="add what `pkn mcp` needs; updates keep it")
-    parser.add_argument(
-        "--speech", action="store_true", help="add the recognition of speech; updates keep it"
-    )
     parser.add_argument("--without-editor", action="store_true", help="update even if the editor gets lost")
     parser.add_argument("--uninstall", action="store_true", help="remove pkn and its icon; your data stays")
     parser.add_argument("--demo", action="store_true", help="see a small network at work; installs nothing")
     given, words = parser.parse_known_args()
+    if "--speech" in words:
+        parser.error(
+            "--speech is gone, since pkn now includes the library for speech. Run this without it, and then"
+            " choose a model by the setting speech_model: pkn config set speech_model base"
+        )
     if given.demo and given.uninstall:
         parser.error("--demo and --uninstall cannot be used together")
     _prepare()
@@ -135,7 +137,7 @@ def main() -> None:
     earlier_version = pkn.version()
     receipt = pkn.receipt.read_text("utf-8") if pkn.receipt.exists() else ""
     had = " ".join(re.findall(r"extras = (\[.*?\])", receipt))
-    extras = ",".join(one for one in ("assistants", "speech") if vars(given)[one] or f'"{one}"' in had)
+    extras = "[assistants]" if given.assistants or '"assistants"' in had else ""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         work = Path(name)
         wheel, no_editor = _build(work)
@@ -143,7 +145,7 @@ def main() -> None:
             raise Failed(
                 f"{no_editor}\nYour pkn stays as it is. To update all the same, add --without-editor."
             )
-        requirement = f"pknd{extras and f'[{extras}]'} @ {wheel.as_uri()}"
+        requirement = f"pknd{extras} @ {wheel.as_uri()}"
         # A trial fills uv's cache, and meets most faults while the old daemon still runs.
         print(FETCHING, flush=True)
         trial = Installation(work / "tools", work / "commands")

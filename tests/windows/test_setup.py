@@ -41,11 +41,10 @@ win32gui.EnumWindows(read, None)
 LOAD_ALL = """
 import importlib.machinery, pkgutil
 importlib.machinery.SourceFileLoader.source_to_code = None  # so all comes from bytecode
-import bz2, ctypes, lzma, pyexpat, ssl, huggingface_hub.file_download, mmdr, tokenizers, trafilatura
-for_speech = ("recognition.whisper", "recognition.model_conversion")  # The setup lacks that extra.
+import bz2, ctypes, lzma, pyexpat, ssl, ctranslate2, huggingface_hub.file_download, mmdr, tokenizers, trafilatura
 for package in map(__import__, ("pknd", "pkn_cli")):
     for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
-        if not module.name.endswith(("__main__", *for_speech)):
+        if not module.name.endswith("__main__"):
             __import__(module.name)
 """
 

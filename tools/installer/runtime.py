@@ -26,6 +26,8 @@ _UNUSED = {
     "Lib": "test idlelib tkinter turtle* ensurepip venv pydoc_data **/__pycache__",
     SITE: "bin share .lock pip pip-* hf_xet* pythonwin adodbapi isapi *.chm pywin32.pth pywin32_system32 "
     "lxml/includes numpy/f2py numpy/distutils **/tests **/test **/[Dd]emos **/*.pyi **/*.lib **/*.exe "
+    # NVIDIA's library for graphics cards, which pkn does not use.
+    "ctranslate2/cudnn*.dll "
     # It is written for Python 2, and would fail the compilation.
     "olefile/olefile2.py",
 }

@@ -1,6 +1,7 @@
 """The libraries that the daemon can run without, and which of them an error comes from."""
 
 import traceback
+from importlib.util import find_spec
 from pathlib import PurePath
 from typing import NamedTuple
 
@@ -97,11 +98,30 @@ LIBRARIES = {
         Library("huggingface_hub", "huggingface-hub", _NO_DOWNLOADS, user="pknd.formats.hub.process"),
         Library("httpx2", "httpx2", _NO_DOWNLOADS),
         Library("tqdm", "tqdm", _NO_DOWNLOADS),
-        Library("ctranslate2", "ctranslate2", "speech is not recognised", is_optional=True),
+        Library(
+            "ctranslate2",
+            "ctranslate2",
+            "pkn searches only by words and recognises no speech",
+            is_optional=True,
+        ),
     )
 }
 COMPILED_PARSERS = [LIBRARIES[package].module for package in ("pypdfium2", "lxml", "PIL", "nh3", "chardet")]
 """The modules whose import can crash the process that reads files."""
+
+
+def explain_absent_ctranslate2() -> str | None:
+    """Say why no model can run, if CTranslate2 is not installed. Blocking, but loads nothing.
+
+    Ask before a model is offered or downloaded. If the library is installed and does not load,
+    `DiagnosingWorker` says so.
+    """
+    if find_spec("ctranslate2") is not None:
+        return None
+    return (
+        "models need the library CTranslate2, which is not installed;"
+        " it exists only for Linux, macOS and Windows on x86-64 and arm64"
+    )
 
 
 def find_culprit(error: BaseException) -> Library | None:

@@ -17,7 +17,7 @@ def try_import(request: bytes) -> bytes:
     except Exception as error:
         library = find_culprit(error) or LIBRARIES.get(module.partition(".")[0])
         package = module if library is None else library.package
-        is_absent = isinstance(error, ModuleNotFoundError) and error.name == module
+        is_absent = isinstance(error, ModuleNotFoundError) and error.name == package
         if is_absent and library is not None and library.is_optional:
             return b""
         return f"{package} {describe_error(error)}".encode(errors="replace")

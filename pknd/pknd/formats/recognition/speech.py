@@ -1,13 +1,12 @@
 """Recognition of speech: the daemon's side of the process that runs Whisper. All methods block."""
 
-import sys
 import tempfile
 from collections.abc import Iterator
-from importlib.util import find_spec
 from pathlib import Path
 
 from pkn_protocol.amounts import format_duration
 from pkn_protocol.records.recognised import Paragraph
+from pknd.base.libraries.catalogue import explain_absent_ctranslate2
 from pknd.base.libraries.probe import DiagnosingWorker
 from pknd.base.programs import find_program
 from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, WorkerFailed
@@ -68,11 +67,8 @@ _WORKER_IDLE_TIMEOUT_SECONDS = 60.0
 
 def find_ffmpeg() -> str:
     """Return the path of ffmpeg. Raise `MissingDependency` if ffmpeg or CTranslate2 is not installed."""
-    if find_spec("ctranslate2") is None:
-        problem = "recordings need pkn's extra for speech; add it in the folder that you installed pkn from"
-        # uv leaves this file beside a tool that it has installed.
-        is_tool = Path(sys.prefix, "uv-receipt.toml").exists()
-        raise MissingDependency(problem, "uv run start.py --speech" if is_tool else "pip install '.[speech]'")
+    if reason := explain_absent_ctranslate2():
+        raise MissingDependency(f"speech is not recognised, because {reason}")
     if (program := find_program("ffmpeg")) is None:
         raise MissingDependency("recordings need the program ffmpeg", install_command("ffmpeg"))
     return program
