@@ -198,6 +198,7 @@ class SearchServices:
         )
         # Upward: search by meaning follows its setting before the change is confirmed.
         storage.config_changed.add(self.meaning.on_config_changed)
+        self._config.on_models_agreed = self.meaning.allow_reranker
 
     def _background_loops(self) -> dict[str, Loop]:
         """Create the indexer of texts, which only runs in the background, and return all loops by name."""

@@ -4,8 +4,11 @@ from pkn_protocol.control.routes import Route
 from pkn_protocol.values import dataclass
 
 OFF = "off"
-MODEL_BYTES = {"english": 91_335_478, "multilingual": 479_724_006}
-"""Size of the download of each model that the setting `meaning` can name."""
+RERANKER_BYTES = 91_582_788
+MODEL_BYTES = {"english": 91_335_478 + RERANKER_BYTES, "multilingual": 479_724_006 + RERANKER_BYTES}
+"""Size of the download for each model that the setting `meaning` can name, together with the reranker."""
+RERANKER_FOLDER = "reranker"
+"""The subfolder in which the user's own folder with a model may hold a reranker."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +26,10 @@ class MeaningState:
     ready: bool = False
     downloaded: int | None = None
     problem: str | None = None
+    download_size: int | None = None
+    """Internal: the number that `downloaded` will reach."""
+    lacks_reranker: bool = False
+    """Internal: whether the reranker awaits the user's yes, or is missing from the chosen folder."""
 
 
 @dataclass(frozen=True, slots=True)

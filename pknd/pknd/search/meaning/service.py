@@ -1,12 +1,14 @@
 """Service that starts and stops search by meaning as the setting `meaning` changes, and reports its state."""
 
+import asyncio
 import sqlite3
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pkn_protocol.alerts import AlertKind
-from pkn_protocol.control.meaning import OFF, MeaningState
+from pkn_protocol.control.meaning import MODEL_BYTES, OFF, RERANKER_FOLDER, MeaningState
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid
@@ -21,6 +23,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import index_totals
+from pknd.storage.store.settings import RERANKER_UNASKED
 from pknd.storage.store.store import Store
 
 if TYPE_CHECKING:
@@ -57,6 +60,16 @@ class MeaningSearch:
     def is_undecided(self) -> bool:
         """Whether it is off only by default. A user who has chosen `off` gets no offer."""
         return self.is_off and not self._config.is_set("meaning")
+
+    async def lacks_reranker(self) -> bool:
+        """Tell whether the reranker awaits the user's yes, or is missing from the chosen folder."""
+        setting = self._config.config.meaning
+        if setting in MODEL_BYTES:
+            return await self._store.read(RERANKER_UNASKED.exists)
+        return setting != OFF and not await asyncio.to_thread(Path(setting, RERANKER_FOLDER).exists)
+
+    async def allow_reranker(self) -> None:
+        await self._store.write(RERANKER_UNASKED.remove)
 
     def on_config_changed(self, config: Config) -> None:
         """Apply the setting `meaning` after a change of the configuration.
@@ -175,7 +188,14 @@ class MeaningSearch:
             return MeaningState(setting, 0, total)
         downloaded = None if session.download is None else session.download.received_bytes or None
         return MeaningState(
-            setting, total - waiting if ready else 0, total, ready, downloaded, session.problem
+            setting,
+            total - waiting if ready else 0,
+            total,
+            ready,
+            downloaded,
+            session.problem,
+            MODEL_BYTES.get(setting),
+            await self.lacks_reranker(),
         )
 
     async def alerts(self) -> list[Alert]:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.reach import TOR_WARNING
 from pkn_protocol.control.status import Alert, Setting, Settings, SettingSource
 from pkn_system import system
@@ -73,6 +74,8 @@ class ConfigFile:
         """Callback that returns the effective value of an unset setting, if another service knows it."""
         self.check_backup_folder: Callable[[], Awaitable[list[Alert]]] = self._check_words_without_daemon
         """Callback that lists the warnings for the reply to a new `backup_folder`."""
+        self.on_models_agreed: Callable[[], Awaitable[None]] | None = None
+        """Callback for each choice of a model in `meaning`, also of the one that is in use."""
 
     async def settings(self) -> Settings:
         return Settings(tuple(self._describe_setting(key) for key in SETTINGS))
@@ -95,6 +98,10 @@ class ConfigFile:
             return await self._turn_on_tor()
         if key == "backup_folder":
             return await self._set_backup_folder(str(parsed))
+        if key == "meaning" and parsed in MODEL_BYTES and self.on_models_agreed is not None:
+            await self.on_models_agreed()
+            if parsed == self.config.meaning and not self.is_writable:
+                return self._describe_setting(key)
         return await self._change(key, parsed)
 
     def _restore_proxy_password(self, shown: str) -> str:
