@@ -41,7 +41,8 @@ win32gui.EnumWindows(read, None)
 LOAD_ALL = """
 import importlib.machinery, pkgutil
 importlib.machinery.SourceFileLoader.source_to_code = None  # so all comes from bytecode
-import bz2, ctypes, lzma, pyexpat, ssl, ctranslate2, huggingface_hub.file_download, mmdr, tokenizers, trafilatura
+import bz2, ctypes, lzma, pyexpat, ssl
+import ctranslate2, huggingface_hub.file_download, mmdr, tokenizers, trafilatura
 for package in map(__import__, ("pknd", "pkn_cli")):
     for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
         if not module.name.endswith("__main__"):

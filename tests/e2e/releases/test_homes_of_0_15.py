@@ -1,15 +1,24 @@
-"""The homes and the backup that release 0.15.0 wrote still work.
+"""The homes, backups, vectors, bundle and mailbox that release 0.15.0 wrote still work.
 
 `homes/schema-108.tar.gz` and `homes/schema-108.backup` have them. Anna has renamed a tag of "Bread" and her
 team with Ben, and "Jam" is in her trash. She has shared `pond.jpg` without its camera data.
+
+`homes/mailbox-108.tar.gz` has another Anna and Ben, who are friends and the team `works`. Her edit of "Rota"
+waits in the mailbox `drive`, and he can get "Jam" from the bundle `anna.car`.
+
+`homes/vectors-108.tar.gz` and `homes/vectors-108.backup` have Vera's six short notes and the long
+"The cottage", all embedded by the model `english`. She has `recognise` on, and no recording.
+
 The keys belong to nobody.
 """
 
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.support.harness import AnyNode, Node
+from tests.support.harness import AnyNode, Node, running, wait_for
 from tests.support.helpers import awake
 from tests.support.homes import HOMES, unpack
 from tests.support.inside_node import InsideNode, settle
@@ -21,14 +30,22 @@ WORDS = (
     " scrap motion addict rocket company coast absent throw club rookie miracle slow"
 )
 AUDIENCES = {"Diary": "private", "Bread": "trusted", "Pond": "trusted", "Rota": "yard"}
+MAILBOX_WRITTEN_MS = 1_799_504_146_000
+TURN_SECONDS = 45
+VERAS_WORDS = (
+    "stay project remember indicate total venture myself virus burden garlic area mountain"
+    " warm genre happy style over great dove reveal find forget stool alarm"
+)
+FOUND_BY_MEANING = {"toothache": "Dentist", "baking bread": "Sourdough", "garbage disposal": "The cottage"}
+"""No word of these searches is in Vera's notes."""
 
 pytestmark = pytest.mark.slow
 
 
-def on_that_day(name: str, folder: Path) -> InsideNode:
+def on_that_day(name: str, folder: Path, written_ms: int = WRITTEN_MS) -> InsideNode:
     node = InsideNode(name, folder)
     node.home.chmod(0o700)
-    node.inside.offset = WRITTEN_MS - node.inside.now()
+    node.inside.offset = written_ms - node.inside.now()
     return node
 
 
@@ -71,3 +88,57 @@ def test_the_backup_is_restored_whole(tmp_path: Path) -> None:
     assert Node("Anna", folder).pkn("restore", str(HOMES / "schema-108.backup"), text=WORDS)["lacking"] == []
     with awake(anna := on_that_day("Anna", folder)):
         assert_has_all_of_annas(anna, tmp_path)
+
+
+@pytest.fixture
+def ben(tmp_path: Path) -> InsideNode:
+    unpack("mailbox-108", tmp_path)
+    node = on_that_day("Ben", tmp_path, MAILBOX_WRITTEN_MS)
+    with closing(sqlite3.connect(node.home / "pkn.db")) as db, db:
+        db.execute("UPDATE mailbox SET address = ?", (str(tmp_path / "drive"),))
+    return node
+
+
+def test_the_mailbox_brings_the_waiting_edit(ben: InsideNode) -> None:
+    with running(ben):
+        settle(TURN_SECONDS)
+        assert "Tuesday" in ben.pkn("show", "Rota")["text"]
+        assert ben.pkn("verify")["bad"] == []
+
+
+def test_the_bundle_opens_for_a_friend(ben: InsideNode, tmp_path: Path) -> None:
+    with awake(ben):
+        assert ben.titles("quinces") == []
+        ben.pkn("import", str(tmp_path / "anna.car"))
+        settle()
+        assert "quinces" in ben.pkn("show", "Jam")["text"]
+
+
+def stored_vectors(node: Node) -> list[tuple[int, int, bytes]]:
+    """A text that is embedded again gets a new `seq`, even if its vectors are the same."""
+    return node.asked_of_disk("SELECT seq, doc, vectors FROM embedding ORDER BY seq")
+
+
+@pytest.mark.needs("model")
+@pytest.mark.parametrize("source", ["home", "backup"])
+def test_stored_vectors_find_by_meaning_and_nothing_is_embedded_again(tmp_path: Path, source: str) -> None:
+    unpack("vectors-108", tmp_path)
+    vera = Node("Vera", tmp_path)
+    vera.home.chmod(0o700)
+    written = stored_vectors(vera)
+    assert len(written) == 7
+    if source == "backup":
+        (tmp_path / "new").mkdir()
+        vera = Node("Vera", tmp_path / "new")
+        assert vera.pkn("restore", str(HOMES / "vectors-108.backup"), text=VERAS_WORDS)["lacking"] == []
+
+    def is_ready() -> bool:
+        state = vera.pkn("status")["meaning"]
+        return bool(state["ready"]) and state["done"] == state["total"] == len(written)
+
+    with running(vera):
+        wait_for("the model", is_ready, seconds=120)
+        assert vera.pkn("verify")["bad"] == []
+        for words, title in FOUND_BY_MEANING.items():
+            wait_for(title, lambda words=words, title=title: vera.titles(*words.split())[:1] == [title])
+    assert stored_vectors(vera) == written
