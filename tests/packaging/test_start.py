@@ -158,6 +158,13 @@ def _sees_the_demo(zoe):
     assert [path for path in (zoe.download / "tmp").iterdir() if path.name.startswith("pkn")] == []
 
 
+def test_the_old_option_for_speech_names_the_setting_and_changes_nothing():
+    done = subprocess.run(
+        [sys.executable, REPOSITORY / "start.py", "--speech"], capture_output=True, text=True
+    )
+    assert done.returncode == 2 and "pkn config set speech_model base" in done.stderr
+
+
 def _installs(zoe):
     zoe.types("mkdir -p ~/.local/bin; touch ~/.local/bin/pkn")
     assert "pipx uninstall" in zoe.types(LINE, 1)

@@ -23,6 +23,11 @@ from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 
 HOMES = Path(__file__).parents[1] / "e2e" / "homes"
+VERAS_WORDS = (
+    "stay project remember indicate total venture myself virus burden garlic area mountain"
+    " warm genre happy style over great dove reveal find forget stool alarm"
+)
+"""They open `vectors-108.backup`."""
 
 
 async def back_up(person: Inside) -> None:

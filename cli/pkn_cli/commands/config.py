@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from pkn_cli import options
-from pkn_cli.client import JsonObject
+from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
 from pkn_cli.consents import offer_opposite
 from pkn_cli.context import App
@@ -16,6 +16,7 @@ from pkn_cli.failures import NotRunning
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.meaning import wait_for_model
+from pkn_cli.output.recognition import describe_speech_download
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, clip, is_piped, terminal_width
@@ -89,8 +90,8 @@ def get_setting(app: App, key: str) -> None:
 @click.argument("value")
 def set_setting(app: App, key: str, value: str) -> None:
     """Change a setting."""
-    known_model_names = {"meaning": (OFF, *MODEL_BYTES), "speech_model": (*recognition.MODEL_BYTES,)}.get(key)
-    if known_model_names and value.lower() not in ("", *known_model_names) and Path(value).is_dir():
+    known_model_names = {"meaning": MODEL_BYTES, "speech_model": recognition.MODEL_BYTES}.get(key)
+    if known_model_names and value.lower() not in ("", OFF, *known_model_names) and Path(value).is_dir():
         value = str(Path(value).resolve())
     _print_changed_setting(app, *_request_settings(app, SET_SETTING, "set", key, value))
 
@@ -174,7 +175,12 @@ def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> Non
         _note_tor_state(app)
     if setting.key == "recognise" and setting.value != recognition.OFF:
         app.note(f"{recognition.READERS}; {typed('status')} shows the progress, and any missing program")
-    if setting.key in ("scan_languages", "speech_model"):
+        app.note("scans need tesseract, and pkn downloads nothing for them")
+        reply, _ = _request_settings(app, SETTING, "get", "speech_model")
+        app.note(describe_speech_download(read(Setting, reply).value))
+    if setting.key == "speech_model" and setting.value != OFF:
+        app.note(describe_speech_download(setting.value))
+    if setting.key in ("scan_languages", "speech_model") and setting.value != OFF:
         app.note(f"earlier files keep their words; to read them again: {typed('config recognise-again')}")
     if setting.needs_restart and is_running:
         app.note(f"the new value applies from the next start on: {typed('restart')}")

@@ -6,7 +6,7 @@ from pkn_cli.output.amounts import count, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
-from pkn_protocol.control.recognition import OFF, RecognitionState
+from pkn_protocol.control.recognition import MODEL_BYTES, OFF, RecognitionState
 
 
 def recognition_line(state: RecognitionState | None) -> str:
@@ -26,7 +26,22 @@ def recognition_line(state: RecognitionState | None) -> str:
         )
     if state.absent:
         parts.append(f"{state.absent:,} not on this computer yet")
+    if state.left_out:
+        parts.append(f"{count(state.left_out, 'recording')} left out since speech_model is off")
     return ", ".join(parts)
+
+
+def describe_speech_download(speech_model: str) -> str:
+    """Say what recordings make pkn download, with this value of the setting `speech_model`."""
+    if speech_model == OFF:
+        return f"recordings are left out; to recognise speech: {typed('config set speech_model base')}"
+    if speech_model not in MODEL_BYTES:
+        return "recordings need ffmpeg, and pkn downloads nothing for them, since the model is in your folder"
+    return (
+        f"recordings need ffmpeg, and for the first one pkn downloads the model {speech_model}"
+        f" ({size(MODEL_BYTES[speech_model])}) from Hugging Face, which sees your address;"
+        f" to leave them out: {typed('config set speech_model off')}"
+    )
 
 
 def failure_lines(state: RecognitionState | None) -> Iterator[str]:

@@ -8,7 +8,7 @@ from types import ModuleType
 
 from pknd import cleanups
 from pknd.base import log
-from pknd.cleanups.upgrade import Upgrade
+from pknd.cleanups.upgrade import RepeatAtNextStart, Upgrade
 from pknd.storage.store.engine.database import end_upgrade_report
 
 _DEVICES_WAIT_SECONDS = 30.0
@@ -52,6 +52,9 @@ class Cleanups:
     async def _run_step(self, number: int) -> None:
         try:
             await self._due[number].run(self._upgrade)
+        except RepeatAtNextStart:
+            del self._due[number]
+            return
         finally:
             await asyncio.to_thread(end_upgrade_report, self._upgrade.env.home)
         await self._store.write(lambda db: db.execute("INSERT INTO cleanup VALUES (?)", (number,)).close())

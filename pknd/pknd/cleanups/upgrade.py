@@ -15,6 +15,10 @@ BATCH_SIZE = 200
 """Rows that a step handles in one transaction."""
 
 
+class RepeatAtNextStart(Exception):
+    """A step has done its work only for this run of the daemon."""
+
+
 @value_class
 class Upgrade:
     env: Environment

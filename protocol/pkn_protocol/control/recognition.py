@@ -4,7 +4,7 @@ from pkn_protocol.control.routes import Route
 from pkn_protocol.values import dataclass
 
 OFF, MINE, TEAM = "off", "mine", "team"
-"""The values of the setting `recognise`."""
+"""The values of the setting `recognise`. `speech_model` can be off too."""
 READ = "read"
 """The `RecognitionOutcome.result` of a file whose words were recognised."""
 NO_WORDS = "no-words"
@@ -57,6 +57,8 @@ class RecognitionState:
     failed: tuple[UnrecognisedFile, ...] = ()
     empty: int = 0
     offered: int = 0
+    left_out: int = 0
+    """Internal: the recordings that are not recognised, since `speech_model` is off. `total` lacks them."""
 
 
 @dataclass(frozen=True, slots=True)

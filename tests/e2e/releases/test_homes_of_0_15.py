@@ -20,7 +20,7 @@ import pytest
 
 from tests.support.harness import AnyNode, Node, running, wait_for
 from tests.support.helpers import awake
-from tests.support.homes import HOMES, unpack
+from tests.support.homes import HOMES, VERAS_WORDS, unpack
 from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import MAKER
 
@@ -32,10 +32,6 @@ WORDS = (
 AUDIENCES = {"Diary": "private", "Bread": "trusted", "Pond": "trusted", "Rota": "yard"}
 MAILBOX_WRITTEN_MS = 1_799_504_146_000
 TURN_SECONDS = 45
-VERAS_WORDS = (
-    "stay project remember indicate total venture myself virus burden garlic area mountain"
-    " warm genre happy style over great dove reveal find forget stool alarm"
-)
 FOUND_BY_MEANING = {"toothache": "Dentist", "baking bread": "Sourdough", "garbage disposal": "The cottage"}
 """No word of these searches is in Vera's notes."""
 

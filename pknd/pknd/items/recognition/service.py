@@ -98,7 +98,10 @@ class RecognitionService:
         teams = [
             team for team in view.circles if not (has_reader_role(view, team) or view.stale_members.get(team))
         ]
-        return queue.RecognitionScope(self._env.keys.device, teams, self._config.config.recognise == TEAM)
+        config = self._config.config
+        return queue.RecognitionScope(
+            self._env.keys.device, teams, config.recognise == TEAM, config.speech_model != OFF
+        )
 
     async def state(self) -> RecognitionState:
         setting = self._config.config.recognise
@@ -140,6 +143,7 @@ class RecognitionService:
             failed_files,
             wordless_file_count,
             rerun_offer_count,
+            await self._env.store.read(lambda db: queue.count_left_out_recordings(db, scope)),
         )
 
     def _list_recognition_obstacles(self) -> tuple[Obstacle, ...]:
@@ -169,7 +173,7 @@ class RecognitionService:
             erasures = TeamErasures(db, view)
             has_user_confirmed = request.confirmed and request.warning_id in (None, erasures.digest)
             if request.item and not (rows := [*{find_item(db, request.item).rowid}.intersection(rows)]):
-                hint = "name a current scan, picture or recording that the setting recognise covers"
+                hint = "name a current scan or recording that the settings recognise and speech_model cover"
                 raise DomainError(ErrorCode.CONFLICT, "this computer does not recognise that file", hint)
             for stored in filter(None, (get_by_rowid(db, row) for row in rows)):
                 version = stored.record

@@ -9,7 +9,7 @@ from contextlib import aclosing, suppress
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.recognition import Obstacle
+from pkn_protocol.control.recognition import OFF, Obstacle
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF
 from pkn_protocol.pages.history import body_of
@@ -158,7 +158,7 @@ class RecognitionSession:
         recognised again.
         """
         self._next_language_check_time = self._env.monotonic() + _OBSTACLE_RECHECK_SECONDS / 2
-        engine_names = {SPEECH: self._speech_model}
+        engine_names = {} if self._speech_model == OFF else {SPEECH: self._speech_model}
         missing_packs = list[str]()
         with suppress(MissingDependency, ProcessKilled):  # The first scan reports it.
             tesseract = await self.engines.find_tesseract()

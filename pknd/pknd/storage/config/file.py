@@ -62,7 +62,7 @@ class ConfigFile:
         self._command_line = dict(command_line)
         self._file_values = read_config_file(path)
         self._unsaved: dict[str, str | None] = {}
-        """Personal settings that a read-only file cannot take. None stands for the default."""
+        """Settings that a read-only file cannot take. None stands for the default."""
         self._lock = asyncio.Lock()
         self.config = self._build_config()
         self.on_change: OnChange | None = None
@@ -134,10 +134,14 @@ class ConfigFile:
         try:
             await (self.unset(key) if text is None else self.set(key, text))
         except ReadOnlySettings:
-            if key not in self._unsaved or self._unsaved[key] != text:
-                self._unsaved[key] = text
-                self.config = self._build_config()
-                await self._apply()
+            await self.set_for_this_run(key, text)
+
+    async def set_for_this_run(self, key: str, text: str | None) -> None:
+        """Change a setting without writing it. None stands for the default."""
+        if key not in self._unsaved or self._unsaved[key] != text:
+            self._unsaved[key] = text
+            self.config = self._build_config()
+            await self._apply()
 
     def ignore_imposed_name(self) -> None:
         """Leave out a name that comes with each start, from an option, a variable or a read-only file."""

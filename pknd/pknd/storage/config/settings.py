@@ -555,12 +555,13 @@ SETTINGS: dict[str, SettingRule] = {
         has_computed_default=True,
     ),
     "speech_model": SettingRule(
-        _model_name_or_folder_parser(*recognition.MODEL_BYTES),
+        _model_name_or_folder_parser(recognition.OFF, *recognition.MODEL_BYTES),
         "base",
-        "tiny, base, small, or the full path of a folder with a Whisper model",
+        "off, tiny, base, small, or the full path of a folder with a Whisper model",
         'speech_model = "small"',
         "Model that recognises speech on this computer. For the first recording, the daemon downloads "
-        "tiny (154 MB), base (293 MB) or small (969 MB) from Hugging Face.",
+        "tiny (154 MB), base (293 MB) or small (969 MB) from Hugging Face. "
+        "With off, it leaves recordings out.",
     ),
     "proxy": SettingRule(
         _parse_proxy,

@@ -212,14 +212,34 @@ async def _show_transcription_and_ocr(request: web.Request, **variables: Any) ->
     """Show the page that switches transcription and OCR ("recognition") on or off, with their progress."""
     context = request.app[CONTEXT]
     state = await context.items.recognition.state()
-    return context.render(request, "recognition.html", state=state, readers=recognition.READERS, **variables)
+    speech_model = await context.social.settings.setting("speech_model")
+    return context.render(
+        request,
+        "recognition.html",
+        state=state,
+        readers=recognition.READERS,
+        speech_model=speech_model.value,
+        model_bytes=recognition.MODEL_BYTES,
+        **variables,
+    )
+
+
+async def _set_recognition(context: WebContext, files: str, speech_model: str) -> None:
+    """Change both settings in the order that starts nothing which the form turns off."""
+    settings = context.social.settings
+    if files == recognition.OFF:
+        await settings.set("recognise", files)
+    if speech_model and speech_model != (await settings.setting("speech_model")).value:
+        await settings.set("speech_model", speech_model)
+    if files != recognition.OFF:
+        await settings.set("recognise", files)
 
 
 async def _change_recognition(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     fields = await context.read_form(request)
     if files := form_field(fields, "files"):
-        await context.social.settings.set("recognise", files)
+        await _set_recognition(context, files, form_field(fields, "speech_model"))
         return redirect_to("/recognition")
     everything, decline, confirmed = (
         bool(form_field(fields, name)) for name in ("all", "decline", "confirmed")

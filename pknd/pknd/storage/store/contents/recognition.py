@@ -9,11 +9,17 @@ from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.recognised import SCAN, SPEECH, recognition_kind_of
+from pkn_protocol.records.recognised import RECOGNISED_MARK, SCAN, SPEECH, read_part, recognition_kind_of
 from pknd.formats.capture.files.media_types import OCTET_STREAM, RECORDING_SIGNATURES
 from pknd.storage.store.index.file_uses import queue_link_check
 from pknd.storage.store.records.items.states import state_records_of
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowid, stored_from_row
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    StoredRecord,
+    decode_stored,
+    get_by_rowid,
+    stored_from_row,
+)
 from pknd.storage.store.settings import RECOGNISED_WITH
 
 _BATCH_SIZE = 500
@@ -25,7 +31,7 @@ _IN_SCOPE_SQL = (
 _FROM_QUEUE_SQL = (
     "FROM recognition CROSS JOIN record ON record.rowid = recognition.record"  # noqa: S608
     " CROSS JOIN payload ON payload.record = record.rowid WHERE recognition.kind NOT NULL AND "
-    f"{_IN_SCOPE_SQL}"
+    f"{_IN_SCOPE_SQL} AND (:speech OR recognition.kind != '{SPEECH}')"
     " AND NOT EXISTS (SELECT 1 FROM file_use WHERE file_use.item = record.item AND is_unlinked)"
 )
 
@@ -39,6 +45,8 @@ class RecognitionScope(NamedTuple):
     """The teams in which this device may write. The files that it has signed there are selected too."""
     everybody: bool
     """Whether other devices' files in `teams` are selected too."""
+    speech: bool
+    """Whether recordings are taken from the queue. They enter it in any case."""
 
     @property
     def sql_parameters(self) -> dict[str, object]:
@@ -238,7 +246,30 @@ def count_progress(db: sqlite3.Connection, scope: RecognitionScope) -> list[int]
     )
 
 
+def count_left_out_recordings(db: sqlite3.Connection, scope: RecognitionScope) -> int:
+    """Count the recordings that would be recognised if the scope included speech."""
+    if scope.speech:
+        return 0
+    query = f"SELECT count(*) {_FROM_QUEUE_SQL} AND NOT is_done AND recognition.kind = '{SPEECH}'"
+    return int(db.execute(query, scope._replace(speech=True).sql_parameters).fetchone()[0])
+
+
 def list_problems(db: sqlite3.Connection, scope: RecognitionScope) -> list[tuple[int, str]]:
     """List (row, problem) for the finished files whose recognition had a problem, newest first."""
     query = f"SELECT record.rowid, problem {_FROM_QUEUE_SQL} AND is_done AND problem NOT NULL ORDER BY 1 DESC"
     return db.execute(query, scope.sql_parameters).fetchall()
+
+
+def has_recognised_speech(db: sqlite3.Connection, device: bytes) -> bool:
+    """Tell whether a device has written the words of a recording, and not merely corrected them.
+
+    A finished job would prove nothing, since a transcript or a colleague's words finish it too.
+    """
+    rows = db.execute(
+        "SELECT part.block FROM recognition CROSS JOIN record AS file ON file.rowid = recognition.record"
+        " CROSS JOIN record AS part ON part.item = file.item AND part.mark = ?"
+        " WHERE recognition.kind = ? AND part.signer = ?",
+        (RECOGNISED_MARK, SPEECH, device),
+    ).fetchall()
+    parts = (read_part(decode_stored(block)) for (block,) in rows)
+    return any(part and not (part.edits or part.erasures) for part in parts)
