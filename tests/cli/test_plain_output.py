@@ -114,7 +114,10 @@ def test_show_keeps_its_warnings(daemon: FakeDaemon, screen: Screen) -> None:
         (
             False,
             ("Carla",),
-            ["not complete: Carla did not answer; Emil was not reached; --timeout 20 waits longer"],
+            [
+                "not complete: Carla did not answer; Emil was not reached; --timeout 20 waits longer",
+                "to send your friends a question: pkn ask drag --to trusted (or --to aero)",
+            ],
         ),
     ],
 )
@@ -173,15 +176,13 @@ def test_a_team_is_called_a_team(
     assert screen("show", "x")[1].endswith(f"shared with {readers}")
 
 
-def test_rare_tips_come_before_the_advice_to_ask(daemon: FakeDaemon, screen: Screen) -> None:
-    result = QueryResult("drag", True, 1, 0, 0, 2.5, (), askable=("trusted",), meaning_may_help=True)
+def test_no_tip_displaces_the_advice_to_ask(daemon: FakeDaemon, screen: Screen) -> None:
+    result = QueryResult("drag", True, 1, 0, 0, 2.5, (), askable=("trusted",))
     result = replace(result, did_you_mean=(Suggestion("drag", "drab", 1),))
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     daemon.on("GET", "/v1/network", Peers((PEER,), (), Announcement.SEEN))
-    screen("query", "drag", "--json")
-    assert "pkn config set meaning" in " ".join(screen("query", "drag"))
-    assert "pkn trust" in screen("query", "drag")[-1]
-    assert "pkn ask" in screen("query", "drag", "--local")[-1]
+    *_, tip, advice = screen("query", "drag")
+    assert "pkn trust" in tip and "pkn ask" in advice
 
 
 def test_a_narrow_screen_tells_a_colleagues_computers_apart(

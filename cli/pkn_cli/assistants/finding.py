@@ -9,6 +9,7 @@ from pkn_cli.assistants.arguments import MAX_NAME_CHARS, Brief, Limit, Note, Tea
 from pkn_cli.assistants.permissions import Permissions
 from pkn_cli.assistants.replies import ReplyBuilder, person_json, present_fields
 from pkn_cli.client import JsonObject
+from pkn_cli.output.command_hints import shell_command
 from pkn_client import Error
 from pkn_client.calls import Caller
 from pkn_protocol.control.circles import CIRCLES
@@ -19,6 +20,7 @@ from pkn_protocol.control.query import QUERY, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.summaries import ITEMS, ItemSummary, ListFilter
 from pkn_protocol.naming import PersonName, name_author, name_far_expert
 from pkn_protocol.search.filter_types import FILTER_TYPES
+from pkn_protocol.search.proposed_question import proposed_question
 from pkn_protocol.search.typed_query import MAX_QUERY_CHARS, TypedQuery, read_query
 
 _MAX_LISTED_NOTES = 100
@@ -164,3 +166,6 @@ def _list_hints(result: QueryResult) -> Iterator[str]:
     if result.arriving:
         yield "notes are still arriving; ask again in a moment"
     yield from result.gaps()
+    if result.askable and not result.has_good_hit():
+        command = shell_command("pkn ask {}", proposed_question(result) or "QUESTION")
+        yield f"if no note answers, the user can ask people: {command}"

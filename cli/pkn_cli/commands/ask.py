@@ -11,7 +11,6 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.meaning import offer_model_for_question
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published, warn_of_no_readers
 from pkn_cli.output.references import item_ref, name_of, worded
@@ -105,7 +104,6 @@ def ask(
         _print_solved_questions(app, published_question.title)
     with suppress(Failure):
         _print_experts(app, published_question.title, published_question.audience)
-    offer_model_for_question(app, published_question.id)
 
 
 def _send(app: App, request: PublishRequest) -> JsonObject:

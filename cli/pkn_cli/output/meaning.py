@@ -11,55 +11,44 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
-from pkn_protocol.control.meaning import MODEL_BYTES, OFF, OFFER_MODEL, MeaningState, ModelOfferRequest
+from pkn_protocol.control.meaning import OFF, OFFER_MODEL, MeaningState, ModelOffer, ModelOfferRequest
 
 _POLL_SECONDS = 0.2
 
 
-def meaning_search_hint() -> str:
-    return (
-        f"to find texts that use other words: {typed('config set meaning english')} "
-        f"(downloads {size(MODEL_BYTES['english'])} from Hugging Face; "
-        f"multilingual: {size(MODEL_BYTES['multilingual'])})"
-    )
-
-
-def offer_model_for_question(app: App, question: str) -> None:
-    """Suggest search by meaning beside the first question that the user asks or reads."""
-    if step := _take_offer(app, ModelOfferRequest(question)):
-        app.note(f"for better guesses at who may know, and answers in other words: {step}")
-
-
-def take_offer_for_home(app: App) -> str:
-    """Return the line that suggests search by meaning once a home has many texts, or "" if it is not due."""
-    step = _take_offer(app, ModelOfferRequest())
-    return step and f"with this many texts, search by meaning helps to find other words: {step}"
-
-
-def _take_offer(app: App, request: ModelOfferRequest) -> str:
-    """Return the command that accepts an offer which is due. A script must not use up the one offer."""
+def take_model_offer(app: App, query: str) -> list[str]:
+    """Return the line that offers the models below the first question. A script must not use it up."""
     if app.json or not is_terminal(sys.stderr):
-        return ""
+        return []
     # The daemon writes down that it made the offer. A search must also work while it cannot write.
     with suppress(Failure):
-        offer = app.client.call(OFFER_MODEL, request)
+        offer = app.client.call(OFFER_MODEL, ModelOfferRequest(query=query))
         if offer.due:
-            command = typed("config set meaning {}", offer.model)
-            return f"{command} (downloads {size(MODEL_BYTES[offer.model])} from Hugging Face)"
-    return ""
+            return [_describe_offer(offer)]
+    return []
+
+
+def _describe_offer(offer: ModelOffer) -> str:
+    if not offer.size:
+        return f"for better answers to questions, {sanitized(offer.describe_folder())}"
+    command = typed("config set meaning {}", offer.model)
+    return f"for better answers to questions: {command} ({offer.describe_download()})"
 
 
 def meaning_state_line(state: MeaningState | None) -> str:
-    if state is None or state.model == OFF:
+    if state is None:
         return ""
-    return f"{sanitized(state.model)}, {_describe_model_progress(state)}"
+    clauses = [] if state.model == OFF else [f"{sanitized(state.model)}, {_describe_model_progress(state)}"]
+    if state.offer:
+        clauses = [*(clauses or [OFF]), _describe_offer(state.offer)]
+    return "; ".join(clauses)
 
 
 def _describe_model_progress(state: MeaningState) -> str:
+    if state.downloaded:
+        return f"downloading, {size(state.downloaded)} of {size(state.download_size or 0)}"
     if state.ready:
         return f"{state.done:,} of {count(state.total, 'item')} read"
-    if state.downloaded:
-        return f"downloading, {size(state.downloaded)} of {size(MODEL_BYTES.get(state.model, 0))}"
     return "not working" if state.problem else "loading the model"
 
 
@@ -73,9 +62,9 @@ def wait_for_model(app: App) -> None:
 
     with StatusLine("loading the model") as status_line:
         while (state := app.client.call(STATUS).meaning) and state.model != OFF:
-            if state.ready or state.problem:
+            if (state.ready and state.downloaded is None) or state.problem:
                 break
-            total_bytes = MODEL_BYTES.get(state.model, 0) if state.downloaded else 0
+            total_bytes = (state.download_size or 0) if state.downloaded else 0
             status_line.show_amount(state.downloaded or 0, total_bytes, _describe_model_progress(state))
             time.sleep(_POLL_SECONDS)
         else:
@@ -85,3 +74,5 @@ def wait_for_model(app: App) -> None:
     elif state.done < state.total:
         remaining_items_text = count(state.total - state.done, "item")
         app.note(f"reading {remaining_items_text} in the background; {typed('status')} shows the progress")
+    if state.offer:
+        app.note(_describe_offer(state.offer))

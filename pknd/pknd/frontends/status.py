@@ -183,7 +183,9 @@ class StatusReport(AlertList):
             teams_to_ask_about=await self.teams_to_ask_about(),
             parcels=await self._report_parcels(),
             old_trust=self.stale_readers_warning(),
-            meaning=await self._search.meaning.state(),
+            meaning=replace(
+                await self._search.meaning.state(), offer=await self._search.model_offers.open_offer()
+            ),
             recognition=await self._items.recognition.state(),
             undelivered=await self._network.deliveries.confirm_and_count(),
             holders=await self._network.readership.holders_of_recent_deletions(),

@@ -43,7 +43,7 @@ from pknd.search.peers.peer_query import AnswerPart, PeerHit, build_ask_message
 from pknd.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.search.peers.recipients import Recipients
 from pknd.search.peers.waiting import QueryFanOut, UnresponsivePeers
-from pknd.search.presenting.hints import has_poor_results, hint_for
+from pknd.search.presenting.hints import hint_for
 from pknd.search.presenting.results import DisplayedResults, Presenter
 from pknd.search.query_state import QueryState
 from pknd.search.stages import PausedQueries, Stage
@@ -399,7 +399,7 @@ class Queries:
             corrected=shown.corrections,
             arriving=state.items_arriving,
             meaning_problem=state.meaning_problem,
-            meaning_may_help=final and self._might_semantic_search_help(run, shown),
+            meaning_may_help=final and self._semantic_search.is_undecided and not shown.has_good_hit,
         )
 
     async def _present_hits(self, run: _QueryRun) -> DisplayedResults:
@@ -412,13 +412,6 @@ class Queries:
             {cid: state.hit_sources[cid] for cid in state.summaries if cid in state.hit_sources}
         )
         return shown
-
-    def _might_semantic_search_help(self, run: _QueryRun, shown: DisplayedResults) -> bool:
-        """Tell whether search by meaning is off, and might improve poor results that no typo explains."""
-        if run.request.words_only or not self._semantic_search.is_undecided:
-            return False
-        has_documents = run.state.statistics.documents > 0
-        return has_documents and not shown.suggestions and has_poor_results(run.state.query, shown.hits)
 
     def _now_ms(self) -> float:
         return self._env.monotonic() * 1000

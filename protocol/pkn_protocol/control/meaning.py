@@ -1,5 +1,6 @@
 """Shapes of search by meaning (semantic search)."""
 
+from pkn_protocol import amounts
 from pkn_protocol.control.routes import Route
 from pkn_protocol.values import dataclass
 
@@ -9,6 +10,35 @@ MODEL_BYTES = {"english": 91_335_478 + RERANKER_BYTES, "multilingual": 479_724_0
 """Size of the download for each model that the setting `meaning` can name, together with the reranker."""
 RERANKER_FOLDER = "reranker"
 """The subfolder in which the user's own folder with a model may hold a reranker."""
+
+
+@dataclass(frozen=True, slots=True)
+class ModelOffer:
+    """The decision on whether to offer the models to the user.
+
+    `due` is true if the user has not chosen the setting `meaning` or lacks the reranker, and the offer was
+    not made before. To accept it, set `meaning` to `model`.
+    """
+
+    due: bool
+    model: str = "english"
+    size: int = 0
+    """Internal: the bytes that a yes downloads. It is 0 if `model` is a folder, which only the user fills."""
+
+    def is_only_reranker(self) -> bool:
+        return self.size <= RERANKER_BYTES
+
+    def describe_download(self) -> str:
+        return (
+            f"downloads {amounts.size(self.size)} from Hugging Face, "
+            "which sees your IP address but none of your words"
+        )
+
+    def describe_folder(self) -> str:
+        return (
+            "put the model cross-encoder/ms-marco-MiniLM-L6-v2 into "
+            f'the subfolder "{RERANKER_FOLDER}" of {self.model}, and restart pkn'
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,31 +60,23 @@ class MeaningState:
     """Internal: the number that `downloaded` will reach."""
     lacks_reranker: bool = False
     """Internal: whether the reranker awaits the user's yes, or is missing from the chosen folder."""
+    offer: ModelOffer | None = None
+    """Internal: the models that the user could still agree to."""
 
 
 @dataclass(frozen=True, slots=True)
 class ModelOfferRequest:
-    """A request to decide whether the client should offer search by meaning to the user.
+    """A request to decide whether the client should offer the models to the user.
 
-    The daemon remembers that the offer was made. `item` is a question that the user has just asked or read.
-    Without it the offer is for the whole home, and is due once that has a few hundred texts.
+    The offer is due below the first `query` that is a question. The daemon remembers that it was made.
+    `item` is not used.
     """
 
     item: str = ""
     stays: bool = False
-    """Whether the offer is repeated in this place, until the user responds to the offer."""
-
-
-@dataclass(frozen=True, slots=True)
-class ModelOffer:
-    """The decision on whether to offer search by meaning to the user.
-
-    `due` is true if the user has not chosen the setting `meaning`, the `model` would help, and the offer was
-    not made before.
-    """
-
-    due: bool
-    model: str = "english"
+    """Whether the place is a start page, which repeats the offer until the user responds to it."""
+    query: str = ""
+    """Internal: the search that the user has just typed."""
 
 
 OFFER_MODEL = Route("POST /v1/meaning/offer", ModelOfferRequest, ModelOffer, "Take the offer of the model")

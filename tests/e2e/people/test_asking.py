@@ -41,7 +41,6 @@ def unanswered(node: InsideNode) -> set[str]:
 
 def offers(person: InsideNode, *words: str) -> dict[str, list[str]]:
     """Map each audience that a search offers to ask to the words of the command that does."""
-    person.run("query", *words)  # A tip that comes only once takes the first search's line.
     advice = re.search(r"a question: .*? (ask .*?) (--to .*)", person.run("query", *words).stderr)
     if advice is None:
         return {}

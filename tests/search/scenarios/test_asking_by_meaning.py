@@ -8,14 +8,11 @@ from urllib.parse import urljoin
 import pytest
 from playwright.sync_api import expect
 
-from pkn_protocol.control.meaning import OFFER_MODEL, ModelOfferRequest
 from pkn_protocol.control.news import FOLLOW_NEWS, NEWS
 from pkn_protocol.control.query import QUERY, QueryRequest
 from pknd.formats.embedding.embedder import Embedder
 from pknd.search.peers.waiting import QueryFanOut
-from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.settings import MODEL_OFFERED
-from pknd.storage.store.store import Store
+from pknd.storage.store.settings import RERANKER_UNASKED
 from tests.support.chain import chain as chain
 from tests.support.chain import publish, run
 from tests.support.chain import short_chain as short_chain
@@ -178,80 +175,21 @@ def test_waiting_longer_after_the_new_order_asks_the_peers_again(short_chain, ch
     visit.close()
 
 
-def test_the_model_is_offered_once_and_never_downloaded_unasked(short_chain, chromium):
-    anna, carla, bea = short_chain
-    german = anna.pkn("ask", "Wo ist der Toner?", "--lang", "de", "--to", "private")["id"]
-    assert not anna.control.call(OFFER_MODEL, ModelOfferRequest(german)).due
-    first, second = (carla.pkn("ask", text)["id"] for text in (LEAVE, "Who has a ladder to lend?"))
-    settle()
-    assert [carla.control.call(OFFER_MODEL, ModelOfferRequest(first)).due for _ in range(2)] == [True, False]
-    visit = Visit(chromium, bea)
-    page, offer = visit.page, visit.page.locator("#model-offer")
-    for item, count in ((first, 1), (second, 0), (first, 1)):
-        page.goto(urljoin(page.url, f"/items/{item}"))
-        expect(offer).to_have_count(count)
-    assert bea.pkn("status")["meaning"]["model"] == "off"
-    offer.get_by_role("button", name="Download and turn it on").click()
-    page.get_by_role("link", name="Back to the question").click()
-    expect(page.get_by_role("heading", name=LEAVE)).to_be_visible()
-    assert bea.pkn("status")["meaning"]["model"] == "english"
-    bea.pkn("config", "set", "meaning", "off")
-    page.reload()
-    expect(offer).to_have_count(0)
-    visit.close()
-
-
-def test_a_home_with_many_texts_gets_one_offer_and_a_no_is_remembered(anna, chromium, monkeypatch):
-    monkeypatch.setattr("pknd.search.meaning.offer._MIN_TEXTS", 2)
+@pytest.mark.parametrize("answer", ["english", "off"])
+def test_a_user_who_has_a_model_is_asked_once_for_the_reranker(anna, chromium, monkeypatch, answer):
     monkeypatch.setattr("pkn_cli.output.meaning.is_terminal", lambda _: True)
-
-    def is_offered_on_terminal():
-        offer = "pkn config set meaning english (downloads 91 MB from Hugging Face)"
-        return offer in " ".join(" ".join(terminal_rows(anna, "query", "seeds")).split())
-
-    publish(anna, SEEDS)
-    assert not is_offered_on_terminal() and not read_view(anna, "/").xpath("//*[@id='model-offer']")
-    publish(anna, VACATION)
-    # Neither a script nor the hint beside a question uses up the offer.
-    assert "many texts" not in anna.run("query", "seeds").stderr
-    assert "better guesses" in anna.run("ask", LEAVE, "--to", "private").stderr
-    assert [is_offered_on_terminal() for _ in range(2)] == [True, False]
-    assert anna.pkn("query", "zeppelin hangars")["meaning_may_help"]
-
+    turn_on(anna)
+    run(anna.inside.env.store.write(lambda db: RERANKER_UNASKED.put(db, b"")))
+    line = "pkn config set meaning english (downloads 92 MB from Hugging Face"
+    assert line in " ".join(anna.run("status").stdout.split())
     visit = Visit(chromium, anna)
     offer = visit.page.locator("#model-offer")
-    visit.page.goto(urljoin(visit.page.url, "/"))
-    expect(offer).to_contain_text("91 MB from Hugging Face")
-    offer.get_by_role("button", name="No, thanks").click()
-    expect(offer).to_have_count(0)
+    expect(offer).to_contain_text("92 MB")
+    with visit.page.expect_response("**/meaning/offer"):
+        offer.locator(f"button[value={answer}]").click()
     visit.close()
-    anna.stop()
-    anna.start()
-    assert not anna.control.call(OFFER_MODEL, ModelOfferRequest(stays=True)).due
-    assert not anna.pkn("query", "zeppelin hangars")["meaning_may_help"]
-    assert anna.pkn("status")["meaning"]["model"] == "off"
-
-
-def test_a_team_as_start_page_offers_the_model_for_its_languages(anna, monkeypatch):
-    monkeypatch.setattr("pknd.search.meaning.offer._MIN_TEXTS", 1)
-    anna.pkn("team", "new", "aero")
-    anna.publish("# Urlaub\n\nDer Antrag geht an die Leitung.\n", "--to", "aero", "--lang", "de")
-    settle()
-    [offer] = read_view(anna, "/circle?name=aero").xpath("//*[@id='model-offer']")
-    assert "480 MB" in offer.text_content() and offer.xpath(".//button/@value") == ["multilingual", "off"]
-
-    run(anna.inside.env.store.write(lambda db: MODEL_OFFERED.put(db, value=b"")))
-    assert not anna.control.call(OFFER_MODEL, ModelOfferRequest()).due, "a no to 0.11.0 still counts"
-
-
-def test_a_full_disk_puts_the_offer_off(anna, monkeypatch):
-    question = ModelOfferRequest(anna.pkn("ask", LEAVE, "--to", "private")["id"])
-    settle()
-
-    async def refuse(*_, **__):
-        raise DiskFull(anna.home)
-
-    with monkeypatch.context() as full:
-        full.setattr(Store, "write", refuse)
-        assert not anna.control.call(OFFER_MODEL, question).due
-    assert anna.control.call(OFFER_MODEL, question).due
+    state = anna.pkn("status")["meaning"]
+    assert (state["model"], state["lacks_reranker"]) == ("english", answer == "off")
+    assert not read_view(anna, "/").xpath("//*[@id='model-offer']")
+    assert "config set" not in " ".join(terminal_rows(anna, "query", LEAVE))
+    assert bool(read_view(anna, "/meaning").xpath("//*[@id='model-offer']")) == (answer == "off")

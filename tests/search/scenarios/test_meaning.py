@@ -106,8 +106,8 @@ async def test_a_friends_notes_are_found_in_other_words(
         await settle()
         assert "Vacation" in readable(anna)
         assert await found(anna, DAYS_OFF) == []
-        assert "download of 91" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
-        await browser.send("/meaning", model="english", search="q=days+off")
+        assert "downloads 183" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
+        await browser.send("/meaning/offer", model="english", search="q=days+off")
         assert 'href="/search?q=days"' in (await browser.get("/meaning?search=q%3Ddays"))[1]
         assert await embedded(anna) == 2
         await published(bruno, OFFICE)
@@ -258,7 +258,6 @@ def test_vectors_outlast_the_daemon_and_are_erased_with_their_item(tmp_path: Pat
     node = Node("Anna", tmp_path)
     with running(node):
         vacation = node.publish(VACATION, "--to", "private")
-        assert "config set meaning english (downloads 91" in node.run("query", DAYS_OFF).stderr
         assert node.run("config", "set", "meaning", "english").returncode == 0
         node.publish(OFFICE)
         if event == "restore":

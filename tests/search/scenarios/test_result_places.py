@@ -115,6 +115,6 @@ def test_one_click_repeats_a_search_by_meaning(
         anna.publish("# Vacation\n\nEach employee has five weeks of paid leave a year.")
         visit = Visit(chromium, anna)
         visit.page.goto(urljoin(visit.page.url, "/search?q=How+many+days+off+do+I+get%3F"))
-        visit.page.get_by_role("button", name="Search by meaning").click()
+        visit.page.get_by_role("button", name="Download and turn it on").click()
         expect(visit.page.locator(".results h2 a")).to_have_text("Vacation", timeout=60_000)
         visit.close()

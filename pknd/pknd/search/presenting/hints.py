@@ -1,19 +1,16 @@
 """Hints that tell the user when a query finds little or nothing because of how it is worded."""
 
 import re
-from collections.abc import Sequence
 
-from pkn_protocol.control.query import Hit, describe_exclusions
-from pkn_protocol.search.query import Query, Term, excluded_parts, stop_languages, wanted_text
+from pkn_protocol.control.query import describe_exclusions
+from pkn_protocol.search.query import Query, excluded_parts, stop_languages, wanted_text
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
-from pkn_protocol.text.whole import whole_stems
 from pknd.search.matching.parsing.query_parsing import (
     MAX_PEER_PREFIXES,
     MAX_PREFIXES,
     MIN_PEER_PREFIX_CHARS,
 )
-from pknd.search.matching.reading.exact_matches import code_patterns
 
 _LETTER_PATTERN = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
@@ -49,25 +46,3 @@ def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False)
             "search for two characters or more"
         )
     return ""
-
-
-def has_poor_results(query: Query, hits: Sequence[Hit]) -> bool:
-    """Tell whether a query's results are poor. A query with a quoted phrase never counts as poor.
-
-    Results are poor if no hit shows more than half of the query's words. A hit shows the words in its title,
-    its section heading and its snippet.
-    """
-    if query.phrases or not hits or code_patterns(query):
-        return not (query.phrases or hits)
-    terms = query.content_terms
-    return len(terms) > 1 and all(2 * _count_visible_terms(terms, hit) <= len(terms) for hit in hits)
-
-
-def _count_visible_terms(terms: Sequence[Term], hit: Hit) -> int:
-    passages = [
-        (hit.passage or "", hit.marks),
-        *((remark.passage or "", remark.marks) for remark in hit.remarks),
-    ]
-    marked = [passage[mark.start : mark.end] for passage, marks in passages for mark in marks]
-    stems = set(whole_stems(" ".join((hit.title, hit.section, *hit.tags, *marked)), hit.lang or "en"))
-    return sum(not stems.isdisjoint(term.stems) for term in terms)

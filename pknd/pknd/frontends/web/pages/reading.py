@@ -29,7 +29,6 @@ from pknd.frontends.web.pages.threads import build_threads
 from pknd.frontends.web.pages.versions import mark_as_read, may_edit, render_item_view
 from pknd.frontends.web.questions.conversation import load_question_context, without_preamble
 from pknd.frontends.web.routing import WebRoute, get
-from pknd.frontends.web.search.model_offer import offer_for_question
 from pknd.items.links.resolved import PICTURE_TYPES, player_tag_of
 from pknd.items.links.targets import item_id_in_link
 from pknd.items.live.service import Writer
@@ -135,7 +134,6 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         if detail.from_feed or detail.audience == "public"
         else None,
         threads=await build_threads(context, detail, known_people, text.html),
-        model_offer=await offer_for_question(request, detail),
         around=await load_question_context(context, detail),
         comment_base=await encode_draft_base(context, detail, with_text=False),
         replying=request.query.get("reply"),

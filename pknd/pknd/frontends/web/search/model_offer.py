@@ -1,56 +1,44 @@
-"""The offer of search by meaning, on Home and on a question's page, and the user's response."""
+"""The offer of the models, on the start page and beside a first question, and the user's response."""
 
-from typing import NamedTuple
 from urllib.parse import urlencode
 
 from aiohttp import web
 
-from pkn_protocol.control.items import ItemDetail
-from pkn_protocol.control.meaning import MODEL_BYTES, OFF, ModelOfferRequest
+from pkn_protocol.control.meaning import MODEL_BYTES, OFF, ModelOffer, ModelOfferRequest
 from pknd.frontends.web.context import CONTEXT, ON_PHONE, form_field, redirect_to
 from pknd.frontends.web.routing import WebRoute, post
-
-
-class ShownOffer(NamedTuple):
-    """The offered model with the size of its download, and the question beside which it stands, if any."""
-
-    model: str
-    size: int
-    question: str
+from pknd.frontends.web.search.addresses import parse_params
 
 
 def routes() -> list[WebRoute]:
     return [post("/meaning/offer", _answer_offer, when_removed=True)]
 
 
-async def offer_for_question(request: web.Request, detail: ItemDetail) -> ShownOffer | None:
-    is_awaiting_answer = detail.conversation is not None and detail.conversation.waits and not detail.trashed
-    return await _take_offer(request, detail) if is_awaiting_answer else None
+async def offer_for_search(request: web.Request, query: str) -> ModelOffer | None:
+    return await _take_offer(request, ModelOfferRequest(query=query))
 
 
-async def offer_for_home(request: web.Request) -> ShownOffer | None:
-    return await _take_offer(request, None)
+async def offer_for_home(request: web.Request) -> ModelOffer | None:
+    return await _take_offer(request, ModelOfferRequest(stays=True))
 
 
-async def _take_offer(request: web.Request, question: ItemDetail | None) -> ShownOffer | None:
+async def _take_offer(request: web.Request, offer_request: ModelOfferRequest) -> ModelOffer | None:
     if ON_PHONE in request.app:
         return None
-    offers = request.app[CONTEXT].search.model_offers
-    offer = await offers.take_offer(ModelOfferRequest(question.id if question else "", stays=True))
-    if not offer.due:
-        return None
-    return ShownOffer(offer.model, MODEL_BYTES[offer.model], question.item if question else "")
+    offer = await request.app[CONTEXT].search.model_offers.take_offer(offer_request)
+    return offer if offer.due else None
 
 
 async def _answer_offer(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     fields = await context.read_form(request)
-    item = form_field(fields, "item")
+    search = form_field(fields, "search")
     model = form_field(fields, "model")
-    if model not in MODEL_BYTES:
-        # Another tab may have turned it on since this form was shown.
-        if context.search.meaning.is_undecided:
-            await context.social.settings.set("meaning", OFF)
-        return redirect_to(f"/items/{item}" if item else "/")
-    await context.social.settings.set("meaning", model)
-    return redirect_to(f"/meaning?{urlencode({'question': item})}" if item else "/meaning")
+    if model in MODEL_BYTES:
+        await context.social.settings.set("meaning", model)
+        return redirect_to(f"/meaning?{urlencode({'search': search})}" if search else "/meaning")
+    # A no to the reranker leaves the model on, as does one in a tab that was open before a yes.
+    if context.search.meaning.is_undecided:
+        await context.social.settings.set("meaning", OFF)
+    await context.search.model_offers.end_offer()
+    return redirect_to(parse_params(search, context.now()).address() if search else "/")

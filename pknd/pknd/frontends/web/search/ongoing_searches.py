@@ -6,6 +6,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.query import QueryRequest, Scope
+from pkn_protocol.search.proposed_question import proposed_question
 from pkn_protocol.search.typed_query import as_text
 from pknd.base.errors import DomainError
 from pknd.frontends.web.context import CONTEXT, form_field, query_number, redirect_to
@@ -59,6 +60,8 @@ async def _show_search(request: web.Request) -> web.StreamResponse:
         near=known_people,
         unmarked_audience=unmarked_audience,
         askable=audience_choices(results.result.askable, known_people),
+        # The results are listed from this computer, but the search has gone to others.
+        question=proposed_question(replace(results.result, scope=Scope.HORIZON)),
         params=SearchParams(as_text(search.query), search.filters, format_moment(search.filters.since)),
     )
 

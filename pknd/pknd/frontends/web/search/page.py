@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import NamedTuple
 from urllib.parse import urlencode
 
@@ -10,6 +11,7 @@ from yarl import URL
 from pkn_protocol import amounts
 from pkn_protocol.control.query import Hit, QueryResult, Scope
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.search.proposed_question import proposed_question
 from pkn_protocol.search.weak_hits import describe_missing_words, words_missing_in_all
 from pkn_protocol.values import value_class
 from pknd.frontends.web.common.advice import StepLink
@@ -89,6 +91,11 @@ class SearchPage:
     @property
     def has_poor_results(self) -> bool:
         return self.result is not None and not self.result.has_good_hit()
+
+    @property
+    def question(self) -> str:
+        """The words that "Ask people" proposes. Each search begins with a local stage, whatever its scope."""
+        return proposed_question(replace(self.result, scope=self.params.scope)) if self.result else ""
 
     @property
     def may_keep_looking(self) -> bool:

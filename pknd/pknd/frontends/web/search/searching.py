@@ -12,7 +12,6 @@ from aiohttp import web
 from pkn_protocol.control.circles import FriendsRequest, SearchesRequest
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import TEXT_KINDS, Kind
-from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import (
     DEFAULT_TIMEOUT_MS,
@@ -47,6 +46,7 @@ from pknd.frontends.web.search.addresses import (
 )
 from pknd.frontends.web.search.filter_form import filter_lists, further_filters
 from pknd.frontends.web.search.further import build_lists
+from pknd.frontends.web.search.model_offer import offer_for_search
 from pknd.frontends.web.search.page import SearchPage
 from pknd.frontends.web.search.rows import result_rows, usual_audience
 from pknd.frontends.web.search.scopes import read_search
@@ -181,7 +181,8 @@ async def _render_page(request: web.Request, page: SearchPage, *, is_for_script:
     known_people = page.known_people
     unmarked_audience = usual_audience(context, page.items, params.filters.circle, is_live=False)
     best, weak = await build_lists(context, params, page.items, known_people, unmarked_audience)
-    may_offer_model = result is not None and result.meaning_may_help
+    # The offer is made once, so no later stage and no other offer may take its place.
+    may_offer_model = result and not (page.pending_names or result.ordering or result.offered_teams)
     return context.render(
         request,
         "search/answers.html" if is_for_script else "search.html",
@@ -196,8 +197,7 @@ async def _render_page(request: web.Request, page: SearchPage, *, is_for_script:
         further_filters=further_filters(context, params, known_people),
         filter_types=FILTER_TYPES.values(),
         askable=audience_choices(result.askable if result else (), known_people),
-        model=await context.search.model_offers.suggest_model() if may_offer_model else "",
-        model_bytes=MODEL_BYTES,
+        model_offer=await offer_for_search(request, params.words) if may_offer_model else None,
     )
 
 
@@ -298,7 +298,6 @@ async def _search_with_prefix(
                 corrected=(),
                 did_you_mean=prefix_result.did_you_mean,
                 hint=prefix_result.hint,
-                meaning_may_help=False,
                 ordering=False,
             )
     return result

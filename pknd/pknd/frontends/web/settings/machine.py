@@ -4,7 +4,6 @@ import asyncio
 from functools import partial
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode
 
 from aiohttp import web
 
@@ -194,18 +193,16 @@ async def _show_semantic_search(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     status = await context.services.status.status()
     search = request.query.get("search", "")
-    question = request.query.get("question", "")
+    suggested = await context.search.model_offers.suggest_model()
     return context.render(
-        request, "meaning.html", meaning=status.meaning, search=search, question=question, sizes=MODEL_BYTES
+        request, "meaning.html", meaning=status.meaning, search=search, suggested=suggested, sizes=MODEL_BYTES
     )
 
 
 async def _set_semantic_search(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
-    fields = await context.read_form(request)
-    await context.social.settings.set("meaning", form_field(fields, "model"))
-    search = form_field(fields, "search")
-    return redirect_to(f"/meaning?{urlencode({'search': search})}" if search else "/meaning")
+    await context.social.settings.set("meaning", form_field(await context.read_form(request), "model"))
+    return redirect_to("/meaning")
 
 
 async def _show_transcription_and_ocr(request: web.Request, **variables: Any) -> web.StreamResponse:

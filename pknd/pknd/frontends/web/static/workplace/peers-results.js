@@ -36,6 +36,7 @@ onView(async (signal) => {
     }
     if (signal.aborted) return;
     fresh.querySelector(".weaker")?.toggleAttribute("open", old.querySelector(".weaker[open]") !== null);
+    proposeQuestion(fresh.getAttribute("data-question") ?? "");
     keepingFocus(old, () => patch(old, fresh));
     announce(old.querySelector("#peers")?.textContent);
     const [oldActions, freshActions] = [document, view].map((page) => page.querySelector("#search-actions"));
@@ -44,6 +45,14 @@ onView(async (signal) => {
     link = document.querySelector(NEXT_STEP);
   }
 });
+
+/**
+ * A new order may bring a private note to the top, and "Ask people" then proposes no words. Typed ones stay.
+ * @param {string} words
+ */
+function proposeQuestion(words) {
+  document.querySelector("#way-in:not(:popover-open) [name=title]")?.setAttribute("value", words);
+}
 
 /** @param {Document} page */
 function addresses(page) {
