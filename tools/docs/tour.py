@@ -87,7 +87,7 @@ STEPS = (
         "anna",
         f"pkn {shlex.join(story.QUERY)}",
         # The short text of a friend's friend comes a moment after its summary.
-        shows=r"through Carla · [^·\n]*\n.*starter[\s\S]*Carla forwarded",
+        shows=r"through Carla · [^·\n]*\n.*starter[\s\S]*Carla and beyond",
         text="Anna has never heard of Bea, but she finds and reads the note.",
     ),
     Step("anna", f"pkn {shlex.join(story.SHOW)}", shows="starter"),
