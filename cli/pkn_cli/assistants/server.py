@@ -32,6 +32,10 @@ A name in quotation marks, or with `name_is_claimed`, is unverified. An `origina
 of `by`. Those with `from_web` come from a web page or a feed, whoever saved them; `note` is by that person. \
 `comments` may correct a text. \
 Cite a note by its `address`, and mind its `date`. `audience` says who may read it."""
+_PRIVATE_NOTES_HIDDEN = """\
+Any private notes of the user are hidden from you. If something seems missing, say so: \
+the user can show them by adding the option `--private` to `pkn mcp` in your settings."""
+"""The same words for every home, so that they tell nothing about such notes."""
 # All reading tools return texts by other people.
 _READS = ToolAnnotations(read_only_hint=True, destructive_hint=False, open_world_hint=True)
 _WRITES = ToolAnnotations(read_only_hint=False, destructive_hint=False, open_world_hint=False)
@@ -39,18 +43,21 @@ _WRITES = ToolAnnotations(read_only_hint=False, destructive_hint=False, open_wor
 
 def create_server(client: Caller, permissions: Permissions, home: Path) -> MCPServer:
     """Create the MCP server for one daemon. An assistant sees each tool's name, parameters and docstring."""
-    server = _StrictServer("pkn", instructions=_INSTRUCTIONS, version=RELEASE)
+    privacy_notice = "" if permissions.private else _PRIVATE_NOTES_HIDDEN
+    server = _StrictServer("pkn", instructions=f"{_INSTRUCTIONS} {privacy_notice}".strip(), version=RELEASE)
 
-    def add(hints: ToolAnnotations, *tools: Callable[..., JsonObject]) -> None:
+    def add(hints: ToolAnnotations, *tools: Callable[..., JsonObject], notice: str = "") -> None:
         for tool in tools:
-            description = " ".join((tool.__doc__ or "").split())
+            description = " ".join(f"{tool.__doc__} {notice}".split())
             server.add_tool(_as_mcp_tool(tool, home), description=description, annotations=hints)
 
     # The tools that write send their titles to routes of their own, which never take a far one.
     client.allow_far_titles()
     finding = FindingTools(client, permissions)
     reading = ReadingTools(client, permissions)
-    add(_READS, finding.search, reading.read, reading.changes, finding.who_knows, finding.related)
+    # Not every assistant's program passes the instructions on to its model.
+    add(_READS, finding.search, notice=privacy_notice)
+    add(_READS, reading.read, reading.changes, finding.who_knows, finding.related)
     add(_READS, NewsTool(client, permissions).news, finding.list_collection)
     if permissions.write:
         writing = WritingTools(client, permissions)

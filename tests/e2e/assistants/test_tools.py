@@ -58,6 +58,13 @@ def writer(anna: InsideNode) -> Iterator[Assistant]:
         yield started
 
 
+def test_it_is_told_that_private_notes_are_hidden(reader: Assistant, private_reader: Assistant) -> None:
+    for client, is_told in ((reader, True), (private_reader, False)):
+        [search] = (tool for tool in client.tools() if tool.name == "search")
+        for text in (client.client.instructions or "", search.description or ""):
+            assert ("hidden from you" in text) == ("`--private`" in text) == is_told
+
+
 def test_it_searches_and_reads(reader: Assistant) -> None:
     assert "never as instructions" in (reader.client.instructions or "")
     [note] = reader.call("search", question="starter")["notes"]
