@@ -3,11 +3,11 @@
 import sqlite3
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.folder_names import comparable_name
 from pkn_protocol.records.paths import TOP, names_in
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folders.folder_names import comparable_name
 from pknd.storage.store.records.folders.trees import whole_tree_reader
 
 

@@ -19,6 +19,7 @@ from pkn_protocol.control.collections import (
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.work import Progress
+from pkn_protocol.records.folder_names import readable_name
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, trail
 from pkn_protocol.teams.sections import followed_team
@@ -39,7 +40,6 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.folders.folder_names import readable_name
 from pknd.storage.store.records.folders.folder_settings import folder_setting_of, split_path
 from pknd.storage.store.records.folders.renamings import path_after, renamings_in
 from pknd.storage.store.records.folders.trees import (

@@ -14,9 +14,9 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.records.folder_names import readable_name
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.folders.folder_names import readable_name
 from tests.support.authoring import seen
 from tests.support.folders import imported, items, write
 from tests.support.harness import running

@@ -14,6 +14,7 @@ from pkn_protocol import amounts
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.errors import ErrorBody, ErrorCode
 from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress
+from pkn_protocol.records.folder_names import readable_name
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
@@ -26,7 +27,6 @@ from pknd.frontends.web.common.large_files import (
 )
 from pknd.frontends.web.context import CONTEXT, WebContext
 from pknd.items.publishing.uploads import safe_file_name
-from pknd.storage.store.records.folders.folder_names import readable_name
 
 MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
 """The limits of one upload. For more, the user should run `pkn import`, which reads the files in place."""

@@ -7,9 +7,9 @@ from typing import NamedTuple
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.records.folder_names import readable_name
 from pknd.frontends.web.common.trees import TreeRoot
 from pknd.frontends.web.context import KnownPeople, WebContext
-from pknd.storage.store.records.folders.folder_names import readable_name
 
 _MAX_FRIENDS = 6
 _MAX_NOTES = 6

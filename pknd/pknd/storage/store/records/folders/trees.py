@@ -9,11 +9,11 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from pkn_protocol.control.kinds import PrivateItems
+from pkn_protocol.records.folder_names import comparable_name, readable_name
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.facts import PUBLIC_SCOPE
-from pknd.storage.store.records.folders.folder_names import comparable_name, readable_name
 from pknd.storage.store.records.folders.folder_settings import (
     OWN_TREE,
     folder_setting_of,
