@@ -30,6 +30,7 @@ from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.news.arrivals import QueuedArrival, last_arrival_seq
 from pknd.storage.store.news.awaited_texts import AwaitedText, awaited_text
 from pknd.storage.store.news.watches import SavedWatch
+from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_by_rowid
 from pknd.storage.store.rows import select_in
@@ -57,7 +58,7 @@ def build_saved_watch(
     return SavedWatch(
         name="",
         query=request.query,
-        filters=replace(item_filter, now=0, sections=(), folder=item_filter.folder or None),
+        filters=replace(item_filter, now=0, sections=(), folder_titles=(), folder=item_filter.folder or None),
         made=now,
         after=last_arrival_seq(db),
         sections=request.sections and item_filter.audience is not None,
@@ -158,6 +159,7 @@ class NewItems:
         # The author is that of the arrival, which `find_matches` checks. The index may have a later join.
         conditions = tuple(condition for condition in watch.filters.conditions if condition.name != "author")
         item_filter = replace(watch.filters, author=None, conditions=conditions, now=now)
+        item_filter = with_folder_titles(self._db, item_filter)
         if watch.sections:
             item_filter = with_sections(item_filter, self._view)
         if not (words := watch.search_words):

@@ -1001,7 +1001,7 @@ def _build_store_filter(
     is_non_public = filters.circle == _NON_PUBLIC_FILTER
     if is_non_public:
         filters = replace(filters, circle=None)
-    item_filter = resolve_filters(db, view, filters, env.now(), {})
+    item_filter = resolve_filters(db, view, filters, env.now(), {}, private_items=list_filter.private_items)
     return replace(
         item_filter,
         audience=_NON_PUBLIC_FILTER if is_non_public else item_filter.audience,
@@ -1011,7 +1011,6 @@ def _build_store_filter(
         in_transit=list_filter.attachments,
         owner=view.me if list_filter.mine and filters.author is None else None,
         one_per_item=True,
-        private_items=list_filter.private_items,
     )
 
 

@@ -37,6 +37,7 @@ from pknd.storage.store.news.unmatched import (
     was_reported,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, saved_watches
+from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, is_in_row, stored_from_row
 
 LEAD_MATCHES_PER_DAY = 10
@@ -128,7 +129,9 @@ class ArrivalMatcher:
         words = watch.search_words
         if not words:
             item_filter = replace(watch.filters, now=self._env.now(), leads=True)
-            rows = await store.read(lambda db: filter_documents(db, docs, item_filter))
+            rows = await store.read(
+                lambda db: filter_documents(db, docs, with_folder_titles(db, item_filter))
+            )
             newest_first = sorted(map(stored_from_row, rows.values()), key=lambda stored: -stored.record.time)
             return newest_first[:FIRST_RESULTS]
         if not await self._has_any_word(words, docs):

@@ -1,13 +1,15 @@
 """The functions that the tests of `filter_types` call from SQL. `block` is an item's encoded record."""
 
-import unicodedata
+import json
 from collections.abc import Callable
+from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.media_types import media_type_for, suffix_for
 from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.folder_names import readable_name
 from pkn_protocol.records.model import Item
-from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.paths import TOP, trail, typed_path
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.other_forms import with_other_forms
 from pkn_protocol.search.phrases import fold_words, has_phrases
@@ -22,11 +24,44 @@ _MAX_SHORT_WORD_CHARS = 5
 """The forms of a longer word share one letter more."""
 
 
-def is_in_folder(path: str | None, folder: str) -> bool:
-    """Tell whether a path, which ends in a slash, lies in a folder. Only "/folder" must be at the top."""
-    names = _folder_key(f"/{folder.strip('/')}/").replace("//", TOP)
-    path = _folder_key(path or TOP)
-    return path.startswith(names) if folder.startswith(TOP) else names in path
+class FolderTitle(NamedTuple):
+    """The title that a tree shows for a folder. `tree` is a circle's id, or a person's key in hex."""
+
+    tree: str
+    path: str
+    title: str
+
+
+@word_cache(maxsize=2048)
+def is_in_folder(
+    path: str | None, folder: str, audience: str | None, owner: bytes | None, titles: str
+) -> bool:
+    """Tell whether an item's path lies in a folder. Only "/folder" must be at the top.
+
+    Each level may be called by its name or as a tree shows it. `titles` has `FolderTitle`s as JSON.
+    """
+    wanted = comparable_path(folder)
+    if wanted == TOP:
+        return True
+    trees = (audience, owner and owner.hex())
+    own_titles = [entry for entry in map(FolderTitle._make, json.loads(titles)) if entry.tree in trees]
+    # The ways to write the levels so far that begin `wanted`.
+    beginnings = {""}
+    for level in trail((path or "").rstrip("/") or TOP)[1:]:
+        name = level.rpartition("/")[2]
+        labels = (name, readable_name(name), *(entry.title for entry in own_titles if entry.path == level))
+        written = {beginning + comparable_path(label) for beginning in beginnings for label in labels}
+        if wanted in written:
+            return True
+        beginnings = {beginning for beginning in written if wanted.startswith(beginning)}
+        if not folder.startswith(TOP):
+            beginnings.add("")
+    return False
+
+
+def comparable_path(typed: str) -> str:
+    """Reduce a path, a folder's name or its title, which may have slashes too, for comparison."""
+    return typed_path(typed).casefold()
 
 
 def title_has(title: str | None, block: bytes, text: str) -> bool:
@@ -71,10 +106,6 @@ def _words_and_beginning(text: str) -> tuple[list[str], str]:
 
 def _folded(title: str) -> str:
     return title.lower() if title.isascii() else fold_words([normal_form(title)])
-
-
-def _folder_key(path: str) -> str:
-    return unicodedata.normalize("NFC", path).casefold()
 
 
 @word_cache(maxsize=64)

@@ -76,8 +76,8 @@ _ROWS = (
     FilterType(
         "folder",
         "archive",
-        "in or below a folder of this name",
-        "is_in_folder({folder}, ?)",
+        "in or below a folder of this name or title",
+        "is_in_folder({folder}, ?, {audience}, {owner}, {folder_titles})",
         ValueType.FOLDER,
     ),
     FilterType(

@@ -176,11 +176,12 @@ class Collections:
         With `include_circles`, the user's own tree includes the items that the user created in circles. The
         web interface turns that off, and shows such items only in the circle's tree.
         """
-        root_folder = checked_folder(request.folder)
-        top_depth = len(names_in(root_folder))
+        typed_folder = checked_folder(request.folder)
 
         def read_tree(db: sqlite3.Connection) -> Tree:
             reader = self._tree_reader(db, request, include_circles=include_circles)
+            root_folder = reader.find_path(typed_folder)
+            top_depth = len(names_in(root_folder))
             counts = reader.item_counts(root_folder)
             totals = Counter[str]()
             if not counts and root_folder != TOP:
@@ -411,7 +412,8 @@ class Collections:
         view = self._publisher.people
         # The author and the folder choose the tree and the place in it.
         filters = replace(Filters.of(request), author=None, folder=None)
-        record_filter = resolve_filters(db, view, filters, self._env.now(), {})
+        private_items = request.private_items if request.private else PrivateItems.NONE
+        record_filter = resolve_filters(db, view, filters, self._env.now(), {}, private_items=private_items)
         audience = record_filter.audience
         owner = None if audience in view.circles else view.me
         if request.author is not None:
@@ -421,9 +423,7 @@ class Collections:
         )
         return TreeReader(
             db,
-            replace(
-                record_filter, private_items=request.private_items if request.private else PrivateItems.NONE
-            ),
+            record_filter,
             owner,
             excluded_circles,
             questions_apart=questions_apart,

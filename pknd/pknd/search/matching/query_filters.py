@@ -41,8 +41,9 @@ def build_filter(
     names: Mapping[AuthorId, str],
 ) -> ItemFilter:
     """Resolve all filters of a query. `names` has the authors of recent results. Raises DomainError."""
-    item_filter = resolve_filters(db, view, Filters.of(request), now, names, typed.conditions)
-    return replace(item_filter, private_items=request.private_items)
+    return resolve_filters(
+        db, view, Filters.of(request), now, names, typed.conditions, private_items=request.private_items
+    )
 
 
 def parse_words(

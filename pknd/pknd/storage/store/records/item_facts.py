@@ -1,10 +1,12 @@
 """The facts that filters test, as SQL: those of a stored item, and those of a hit that only a peer has."""
 
-from collections.abc import Iterator, Mapping
+import json
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 
 from pkn_protocol.control.moments import moment_of
 from pkn_protocol.records.ids import parse_did_key
+from pkn_protocol.search.filter_functions import FolderTitle
 from pkn_protocol.search.filter_types import FILTER_TYPES, Condition, ValueType
 from pknd.base.time_zone import USER_ZONE
 from pknd.storage.store.records.visibility import in_circle_sql
@@ -71,6 +73,15 @@ def received_facts(alias: str) -> Facts:
         "file_name": f"{alias}.name",
         "has_tag": f"({has_tag} OR {alias}.item IN ({_TAGGED_ITEMS}))",
     }
+
+
+def title_facts(alias: str, titles: Sequence[FolderTitle]) -> Facts:
+    """Return the facts by which a folder's title is matched. An item's owner tells in whose tree it lies."""
+    if not titles:
+        return {"owner": "NULL", "folder_titles": "'[]'"}
+    # In hex, no title can be taken for SQL or for a parameter.
+    literal = f"CAST(x'{json.dumps(titles).encode().hex()}' AS TEXT)"
+    return {"owner": f"coalesce({_state_sql(alias, 'owner')}, {alias}.author)", "folder_titles": literal}
 
 
 def filter_clause(facts: Facts, name: str, *values: object, is_negated: bool = False) -> Clause:
