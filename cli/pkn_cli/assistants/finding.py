@@ -90,6 +90,7 @@ class FindingTools:
             return {
                 **person_json(name, "name"),
                 "notes": count,
+                **present_fields({"only_partial_matches": not count}),
                 "sources": list(map(builder.summary, sources)),
             }
 

@@ -1,7 +1,6 @@
 """`pkn who`."""
 
 import re
-import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -18,7 +17,7 @@ from pkn_cli.output.items import ref_of, title_of
 from pkn_cli.output.people import relationship_label
 from pkn_cli.output.references import key_ref, name_of, worded
 from pkn_cli.output.tables import line_number
-from pkn_cli.output.terminal import clip, dim, is_piped, is_terminal, terminal_width
+from pkn_cli.output.terminal import clip, dim, is_piped, terminal_width
 from pkn_cli.output.wrapping import count_free_rows, count_rows
 from pkn_cli.query_words import advice_lines, join_query_words
 from pkn_protocol.amounts import summarise_names
@@ -51,8 +50,8 @@ class _Layout(NamedTuple):
 
 @command(
     "who",
-    prints="people, best first: name, reference, distance, how many of their items match, and the best "
-    "of these. Friends' friends follow in a group of their own, each with the person who can pass a "
+    prints="people, best first: name, reference, distance, how many of their items have all the words, and "
+    "the best of these. Friends' friends follow in a group of their own, each with the person who can pass a "
     "question on to them. With a pipe, that group goes to standard error.",
     examples=["pkn who boundary layer", "pkn who '\"ring laser\"' --limit 3"],
 )
@@ -103,15 +102,30 @@ def _list_notes(result: Experts) -> list[str]:
     is_empty = not (result.people or result.friends_friends)
     if is_empty:
         notes.append(f"no item on this computer is about {result.query!r}")
+        notes.append(f"no other computer was asked; {_describe_query(result.query_would_ask)}")
     elif result.unknown_words:
         notes.append(f"nobody has written {' or '.join(result.unknown_words)} in an item on this computer")
-    if is_empty or is_terminal(sys.stdout):
-        notes.append(f"no other computer was asked; {_describe_query(result.query_would_ask)}")
     if _names_own_item(result):
         notes.append(f"to see who can read your item, and who has it: {typed('show {}', result.query)}")
     if result.meaning_problem:
         notes.append(result.meaning_problem)
+    if audience := _choose_audience(result):
+        notes.append(f"to ask a question that may be passed on: {_ask_onward(audience)}")
     return notes
+
+
+def _choose_audience(result: Experts) -> str | None:
+    if person := result.person_to_ask:
+        return person.author if person.author_claimed else person.author_name
+    return next(iter(result.askable), None)
+
+
+def _ask_onward(audience: str) -> str:
+    return typed("ask QUESTION --to {} --onward", audience)
+
+
+def _describe_count(expert: Expert | FarExpert) -> str:
+    return count(expert.matching, "item") if expert.matching else "only partial matches"
 
 
 def _describe_query(names: Sequence[str]) -> str:
@@ -156,7 +170,7 @@ def _people_lines(layout: _Layout, *, is_numbered: bool) -> list[str]:
         prefix = dim(line_number(number, len(layout.people))) if is_numbered else ""
         is_self = expert.trust is Trust.SELF
         details = "" if is_self else f"  {key_ref(expert.author)}, {relationship_label(expert)}"
-        lines += ["", f"{prefix}{name_of(expert)}{details}, {count(expert.matching, 'item')}"]
+        lines += ["", f"{prefix}{name_of(expert)}{details}, {_describe_count(expert)}"]
         lines += map(_item_line, expert.items if number == 1 else expert.items[: layout.max_items])
     return lines[1:]
 
@@ -168,10 +182,10 @@ def _far_lines(layout: _Layout) -> list[str]:
     for expert in layout.far_people:
         go_between = worded(name_by_id(expert.through, expert.through_name, claimed=expert.through_claimed))
         key = f"{key_ref(expert.author)}, " if expert.author else ""
-        lines.append(f"{worded(name_far_expert(expert))}  {key}{count(expert.matching, 'item')}")
+        lines.append(f"{worded(name_far_expert(expert))}  {key}{_describe_count(expert)}")
         lines += map(_item_line, expert.items[: layout.max_items])
         audience = expert.through if expert.through_claimed else expert.through_name
-        lines.append(f"    to ask through {go_between}: {typed('ask QUESTION --to {} --onward', audience)}")
+        lines.append(f"    to ask through {go_between}: {_ask_onward(audience)}")
     return lines
 
 

@@ -217,7 +217,12 @@ class ExpertSearch:
             solution_docs=self._solution_documents(matcher.db),
             threshold=NEWS_THRESHOLD,
         )
-        return parsed_query, [entry for entry in evidence if NEWS_THRESHOLD.is_met_by(entry.strength)]
+        # An answer need not repeat each word of its question.
+        return parsed_query, [
+            entry._replace(covers_subject=True)
+            for entry in evidence
+            if NEWS_THRESHOLD.is_met_by(entry.strength)
+        ]
 
     def _match_leads(
         self, db: sqlite3.Connection, request: WhoRequest, typed: TypedQuery, view: PeopleView
@@ -460,7 +465,7 @@ def _list_solved(credited: Iterable[Credit]) -> list[StoredRecord]:
 def _match_far_solvers(credited: Iterable[Credit]) -> list[FarMatch]:
     """List the solutions whose writers are known only by a go-between's word."""
     return [
-        FarMatch(FarWriter(None, credit.speaker, (credit.person,)), credit.version, credit.evidence.score)
+        FarMatch(FarWriter(None, credit.speaker, (credit.person,)), credit.version, credit.evidence)
         for credit in credited
         if credit.speaker
     ]
@@ -499,6 +504,8 @@ def _describe_expert(
     author = expert.author
     own_credits = _credits_of(credited, {author})
     versions = {credit.version.record.id: credit.version for credit in own_credits}
+    covering = {credit.version.record.id for credit in own_credits if credit.evidence.covers_subject}
+    counted_items = [item for item in expert.items if item in covering]
     is_far_behind = own_credits[0].evidence.score < NEWS_THRESHOLD.share_of_best * credited[0].evidence.score
     name, is_name_claimed = view.name(author)
     return Expert(
@@ -511,11 +518,11 @@ def _describe_expert(
         former_circles=view.circles_left_by(author),
         met_in=view.past_shared_circles.get(author, ()),
         score=expert.score,
-        matching=len(expert.items),
+        matching=len(counted_items),
         weak=is_far_behind and not any(credit.evidence.is_full for credit in own_credits),
         items=tuple(
             summary_of(db, versions[item], view, holders)
-            for item in expert.items[:MAX_ITEMS_PER_EXPERT]
+            for item in (counted_items or expert.items)[:MAX_ITEMS_PER_EXPERT]
             if isinstance(versions[item].record.body, Item)
         ),
     )

@@ -34,7 +34,7 @@ class FarMatch(NamedTuple):
 
     writer: FarWriter
     version: StoredRecord
-    score: float
+    evidence: Evidence
 
 
 def lead_matches(evidence: Iterable[Evidence], view: PeopleView) -> list[FarMatch]:
@@ -44,7 +44,7 @@ def lead_matches(evidence: Iterable[Evidence], view: PeopleView) -> list[FarMatc
         author = entry.stored.record.author
         if author in view.leads and shows_knowledge(entry.stored.record):
             writer = FarWriter(author, view.name(author)[0], view.leads[author])
-            matches.append(FarMatch(writer, entry.stored, entry.score))
+            matches.append(FarMatch(writer, entry.stored, entry))
     return matches
 
 
@@ -54,13 +54,14 @@ def describe_far_experts(
     """Rank the writers of `matches`, and describe the best `limit` of them."""
     experts: list[FarExpert] = []
     named_through = Counter[AuthorId]()
-    for score, writer, versions in _rank_writers(matches):
+    for score, writer, own_matches in _rank_writers(matches):
         free = (person for person in writer.go_betweens if named_through[person] < MAX_PER_GO_BETWEEN)
         go_between = next(free, None)
         if go_between is None:
             continue
         named_through[go_between] += 1
         through_name, is_name_claimed = view.name(go_between)
+        counted = [match for match in own_matches if match.evidence.covers_subject]
         expert = FarExpert(
             author=did_key(writer.author) if writer.author else None,
             author_name=writer.name if writer.author else view.passed_on_name(writer.name, go_between),
@@ -68,9 +69,10 @@ def describe_far_experts(
             through_name=through_name,
             through_claimed=is_name_claimed,
             score=score,
-            matching=len(versions),
+            matching=len(counted),
             items=tuple(
-                summary_of(db, version, view, holders) for version in versions[:MAX_ITEMS_PER_EXPERT]
+                summary_of(db, match.version, view, holders)
+                for match in (counted or own_matches)[:MAX_ITEMS_PER_EXPERT]
             ),
         )
         experts.append(expert)
@@ -79,13 +81,13 @@ def describe_far_experts(
     return tuple(experts)
 
 
-def _rank_writers(matches: Iterable[FarMatch]) -> list[tuple[float, FarWriter, list[StoredRecord]]]:
-    """List each writer's score and versions, the best first. An item counts once, by its best match."""
+def _rank_writers(matches: Iterable[FarMatch]) -> list[tuple[float, FarWriter, list[FarMatch]]]:
+    """List each writer's score and matches, the best first. An item counts once, by its best match."""
     by_writer: dict[FarWriter, dict[Cid, FarMatch]] = {}
-    for match in sorted(matches, key=lambda match: -match.score):
+    for match in sorted(matches, key=lambda match: -match.evidence.score):
         by_writer.setdefault(match.writer, {}).setdefault(match.version.record.item_id, match)
     ranked = []
     for writer, best in by_writer.items():
-        score = expert_score(match.score for match in best.values())
-        ranked.append((score, writer, [match.version for match in best.values()]))
+        score = expert_score(match.evidence.score for match in best.values())
+        ranked.append((score, writer, list(best.values())))
     return sorted(ranked, key=lambda entry: -entry[0])

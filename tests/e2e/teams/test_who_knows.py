@@ -136,7 +136,13 @@ def test_screens_keep_the_best_in_sight(office):
     rows = terminal_rows(anna, "who", "kiln", "repair", "zither")
     screen = "\n".join(rows)
     assert "Ben" in rows[0] and "Cleo" not in screen and "1 weaker match" in screen
-    assert "nobody has written zither" in screen and "would ask none either" in screen
+    assert "nobody has written zither" in screen and "only partial matches" in rows[0]
+    assert rows[-1].endswith("pkn ask QUESTION --to works --onward")
+    rows = terminal_rows(anna, "who", "kiln", "repair")
+    assert rows[0].endswith("3 items") and rows[-1].endswith("pkn ask QUESTION --to Ben --onward")
+    view = read_view(anna, "/who?q=kiln repair")
+    assert "3 pages on it" in view.text_content() and "match only in part" in view.text_content()
+    assert view.xpath("//main//a[contains(@href, 'onward=1')]")[-1].text_content().strip() == "Ask Ben"
     assert "Cleo" in anna.run("who", "kiln", "repair").stdout
     assert "Cleo" in "".join(terminal_rows(anna, "who", "kiln", "repair", "--limit", "10"))
 

@@ -28,8 +28,8 @@ def test_who_knows_ranks_people_by_what_they_published(tmp_path: Path) -> None:
         assert len(anna.titles("keel", "--local")) == 4
         known = anna.pkn("who", "keel", "righting", "moment")["people"]
         assert [one["author"] for one in known] == [bruno.id, anna.id]
-        assert known[0]["matching"] == 3
-        assert {item["title"] for item in known[0]["items"]} == {"Keels", "Ballast", "Leeway"}
+        assert [one["matching"] for one in known] == [2, 0]
+        assert {item["title"] for item in known[0]["items"]} == {"Keels", "Ballast"}
         assert anna.pkn("who", "zeppelins")["people"] == []
 
 

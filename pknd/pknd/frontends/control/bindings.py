@@ -369,7 +369,8 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
         team = None if request.question else read_query(request.query).required("team")
         queries = services.search.queries
         recipients = queries.choose_recipients(queries.default_scope, team)
-        return replace(experts, query_would_ask=recipients.likely_recipient_names(request.query))
+        names = recipients.likely_recipient_names(request.query)
+        return replace(experts, query_would_ask=names, askable=recipients.askable_audiences())
 
     router.bind_untyped(discovering.WHO, find_experts, shielded=False)
     router.bind_untyped(

@@ -52,6 +52,8 @@ class Evidence(NamedTuple):
     strength: Strength
     is_full: bool
     """Whether the item has all the words together, or most of them where no item has all."""
+    covers_subject: bool
+    """Whether the item has all the words together. Only such items are counted for a person."""
 
 
 class _Match(NamedTuple):
@@ -194,7 +196,11 @@ def _weigh(matches: Sequence[_Match], *, by_meaning: bool) -> list[Evidence]:
     factor = partial_match_factor(full_scores, partial_scores)
     evidence = [
         Evidence(
-            match.hit.version, match.hit.rank.score * (1.0 if is_full else factor), match.strength, is_full
+            match.hit.version,
+            match.hit.rank.score * (1.0 if is_full else factor),
+            match.strength,
+            is_full,
+            match.has_all,
         )
         for match, is_full in zip(matches, are_full, strict=True)
     ]
