@@ -41,7 +41,9 @@ def answer_with_note(
     omitted_parts = preview.left_out
     source = preview.note
     if edit:
-        edited_preview_request = PreviewRequest(text=text_from_editor(preview.text, allow_unchanged=True))
+        edited_preview_request = PreviewRequest(
+            text=text_from_editor(preview.text, allow_unchanged=True), source=source
+        )
         preview = app.client.call(PREVIEW_ENCLOSURE.of(preview.about), edited_preview_request)
         omitted_parts += preview.left_out
     if not yes:
@@ -51,6 +53,8 @@ def answer_with_note(
     picture_lines = [file.fate_in_words for file in preview.pictures]
     for line in (*picture_lines, *omitted_parts):
         click.echo(sanitized(line), err=True)
+    if preview.team_notice:
+        click.echo(sanitized(preview.team_notice), err=True)
     if for_readers is None and preview.choices and not yes and can_ask():
         for_readers = _choose_readers(preview)
     elif for_readers and preview.choices:

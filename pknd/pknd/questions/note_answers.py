@@ -14,12 +14,13 @@ from typing import NamedTuple
 from pkn_protocol.amounts import size
 from pkn_protocol.control.enclosures import EnclosedPicture, EncloseRequest, EnclosurePreview, PreviewRequest
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import TextState
+from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.referrals import (
     MAX_PICTURES,
     MAX_TOTAL_PICTURE_BYTES,
@@ -44,7 +45,8 @@ from pknd.items.remarks.answer_notes import KEPT_NOTE_AUDIENCES
 from pknd.items.remarks.onward import OtherSide, read_other_side
 from pknd.items.remarks.service import RemarkService, SignedEnclosure
 from pknd.items.service import Items
-from pknd.items.versions.authorship import is_own_work
+from pknd.items.versions.authorship import is_own_team_page, is_own_work, is_sole_writer
+from pknd.items.versions.writers import find_other_writers
 from pknd.questions.enclosures import FETCH_TIMEOUT_SECONDS, MAX_TEXT_BYTES, Enclosures, picture_size
 from pknd.questions.public_names import public_name
 from pknd.questions.snapshots import (
@@ -53,7 +55,7 @@ from pknd.questions.snapshots import (
     snapshot_markdown,
     without_file_names,
 )
-from pknd.social.trust.audiences import describe_audience
+from pknd.social.trust.audiences import audience_label, describe_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -65,6 +67,7 @@ _KEEP_FOR_READERS_NOTICE = (
     "{0} can then keep the note, under your name, for all who read the question, also for later readers."
     " Deleting your answer may not reach every copy."
 )
+_IMPORT_NOTICE = "It came from a file, so check that it has nobody else's words."
 
 
 @value_class
@@ -86,6 +89,8 @@ class Addressee:
     comment_readers: str
     delay_warning: str
     """A warning if `person` is not connected, and shares no mailbox with the user."""
+    question_readers: str
+    """The people for whom the asker may keep the note."""
     can_be_kept: bool = False
     """True if the note goes to the asker, and the question is for a team or for trusted people."""
 
@@ -102,7 +107,9 @@ class _CleanedNote(NamedTuple):
 class _ReviewedNoteLinks:
     """The pictures that go along with a note, and the links that are left out, as collected link by link."""
 
-    def __init__(self) -> None:
+    def __init__(self, team: str | None) -> None:
+        self.team = team
+        """The team that the preview names. No other team's picture goes along."""
         self.picture_ids: dict[str, str] = {}
         """The id of each chosen picture, by its link in the original text."""
         self.pictures: dict[str, StoredRecord] = {}
@@ -156,12 +163,14 @@ class NoteAnswers:
         request = await quote_mails(self._media, request)
         text = request.text or ""
         targets: Mapping[str, str] = {}
-        source = None
+        source = item_id_in_link(f"pkn:{request.source}") if request.source else None
         if request.note:
             source, text, targets = await self._read_own_note(request.note, request.section)
         if request.text and request.section:
             text = await asyncio.to_thread(snapshot_markdown, text, MARKDOWN, "", request.section)
-        note = await self._clean_note(text, targets)
+        original = await self._load_original(source)
+        team = self._team_of(original)
+        note = await self._clean_note(text, targets, team)
         readers = [self._people.view.label(addressee.person)]
         if addressee.other_side:
             readers.insert(0, addressee.name)
@@ -176,10 +185,15 @@ class NoteAnswers:
             addressee.delay_warning,
             note=cid_text(source) if source else None,
         )
+        if original and team:
+            team_notice = await self._store.read(lambda db: self._describe_leaving(db, original, addressee))
+            preview = replace(preview, team_notice=team_notice)
         if not addressee.can_be_kept:
             return preview
         choices = (f"For {addressee.name} and the readers of the question", f"For {addressee.name} only")
         notice = _KEEP_FOR_READERS_NOTICE.format(addressee.name)
+        if team:
+            notice += f" So this page of the team {self._label(team)} can reach {addressee.question_readers}."
         return replace(preview, choices=choices, for_readers_notice=notice)
 
     async def send(self, ref: str, request: EncloseRequest) -> Remark:
@@ -188,18 +202,18 @@ class NoteAnswers:
         if request.for_readers and not addressee.can_be_kept:
             problem = "a note can be for the readers only of a question to a team or to trusted people"
             raise DomainError(ErrorCode.CONFLICT, problem, f"send it for {addressee.name} only")
-        note = await self._clean_note(request.enclosure, {})
+        source = item_id_in_link(f"pkn:{request.note}") if request.note else None
+        original = await self._load_original(source)
+        note = await self._clean_note(request.enclosure, {}, self._team_of(original))
         if note.text != request.enclosure or is_mail(request.enclosure):
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
-        source = item_id_in_link(f"pkn:{request.note}") if request.note else None
-        original = await self._store.read(lambda db: current_version(db, source) if source else None)
         signed_drafts = await self._enclosures.sign(
             note.text,
             note.pictures,
             addressee.person,
             parse_cid(addressee.question),
-            file_name=(body_of(original.record).name if original else None) or "",
+            file_name=(body_of(original).name if original else None) or "",
         )
         signed_enclosure = SignedEnclosure(signed_drafts, source, for_readers=request.for_readers)
         return await self.write_comment(ref, addressee, request.text, signed_enclosure)
@@ -244,6 +258,7 @@ class NoteAnswers:
             other_side,
             _describe_comment_readers(view, state, other_side),
             self._delay_warning(view, person),
+            other_side.readers if other_side else _describe_question_readers(view, state, name),
             can_be_kept=state.owner != view.me and audience_kind in KEPT_NOTE_AUDIENCES,
         )
 
@@ -255,14 +270,48 @@ class NoteAnswers:
             " This waits until your computers connect."
         )
 
+    async def _load_original(self, source: Cid | None) -> Record | None:
+        version = await self._store.read(lambda db: current_version(db, source) if source else None)
+        return version.record if version else None
+
+    def _team_of(self, original: Record | None) -> str | None:
+        return original.audience if original and original.audience in self._people.view.circles else None
+
+    def _label(self, team: str) -> str:
+        return audience_label(self._people.view, team)
+
+    def _describe_leaving(self, db: sqlite3.Connection, page: Record, addressee: Addressee) -> str:
+        """Name a page's team, and the readers of its copy who are not known to be members."""
+        view = self._people.view
+        team = page.audience or ""
+        outsiders = [addressee.name] if addressee.other_side else []
+        if addressee.person not in view.members(team):
+            outsiders.append(view.label(addressee.person))
+        sentences = [f"This page belongs to the team {self._label(team)}."]
+        if outsiders:
+            sentences.append(f"The copy goes outside the team, to {' and '.join(outsiders)}.")
+        if find_other_writers(db, [page.id], view.me).has_unknown:
+            sentences.append(_IMPORT_NOTICE)
+        return " ".join(sentences)
+
+    def _check_own(self, db: sqlite3.Connection, note: ItemDetail) -> None:
+        """Raise DomainError unless the user may hand out the shown version of a note."""
+        view = self._people.view
+        version = get_record(db, parse_cid(note.id))
+        if is_own_work(db, parse_cid(note.item), view.me):
+            return
+        if version is None or not is_own_team_page(db, version.record, view):
+            problem = f"{note.title!r} may have another person's words, or a team's"
+            raise DomainError(ErrorCode.NOT_YOURS, problem, "answer in your own words")
+
     async def _read_own_note(self, ref: str, section: str | None) -> tuple[Cid, str, Mapping[str, str]]:
         """Return the id and text of one of the user's notes, and the items that its links lead to."""
         note = await self._items.show(ref, fetch=False, timeout_s=0)
-        if not await self._store.read(lambda db: is_own_work(db, parse_cid(note.item), self._people.view.me)):
-            problem = f"{note.title!r} belongs to a team, or has another person's words"
-            raise DomainError(ErrorCode.NOT_YOURS, problem, "answer in your own words")
+        await self._store.read(partial(self._check_own, note=note))
         if not note.have_payload:
             note = await self._items.show(ref, fetch=True, timeout_s=FETCH_TIMEOUT_SECONDS)
+            # A colleague's edit may have arrived meanwhile.
+            await self._store.read(partial(self._check_own, note=note))
         if mail := await asyncio.to_thread(self._convert_mail, parse_cid(note.item)):
             markdown = await asyncio.to_thread(snapshot_markdown, mail, MARKDOWN, note.title, section)
             return parse_cid(note.item), markdown, {}
@@ -286,7 +335,7 @@ class NoteAnswers:
         mail = load_mail(store, version, self._people.view)
         return None if mail is None else mail_as_section(self._media, mail, level=1).text
 
-    async def _clean_note(self, text: str, targets: Mapping[str, str]) -> _CleanedNote:
+    async def _clean_note(self, text: str, targets: Mapping[str, str], team: str | None) -> _CleanedNote:
         """Remove hidden comments, petnames and local links from a text, and choose the pictures to send."""
         view = self._people.view
         if not text.strip():
@@ -299,7 +348,7 @@ class NoteAnswers:
             lambda: without_petnames(view, without_comments(text.replace("\r\n", "\n")))
         )
         links = await asyncio.to_thread(_distinct_local_links, text)
-        review = _ReviewedNoteLinks()
+        review = _ReviewedNoteLinks(team)
         for link, is_embedded in links:
             target = await self._load_link_target(link, targets)
             await self._review_link(review, link, target, is_embedded=is_embedded)
@@ -330,18 +379,23 @@ class NoteAnswers:
         if target is None or not is_embedded or not picture_size(target.record):
             review.omissions.append(f'"{name}" stays here, and the link to it is left out')
             return
-        outcome = await self._check_picture(target, review.pictures)
+        outcome = await self._check_picture(target, review.pictures, review.team)
         if isinstance(outcome, str):
             review.omissions.append(f'the picture "{name}" stays here: {outcome}')
         else:
             review.add_picture(link, target, outcome)
 
     async def _check_picture(
-        self, picture: StoredRecord, others: Mapping[str, StoredRecord]
+        self, picture: StoredRecord, others: Mapping[str, StoredRecord], team: str | None
     ) -> EnclosedPicture | str:
         """Describe a picture to enclose, or return the reason why it cannot be sent along with `others`."""
         file = picture.record
-        if not await self._store.read(lambda db: is_own_work(db, file.item_id, self._people.view.me)):
+        me = self._people.view.me
+        if team and file.audience == team:
+            is_own = await self._store.read(lambda db: is_sole_writer(db, file, me))
+        else:
+            is_own = await self._store.read(lambda db: is_own_work(db, file.item_id, me))
+        if not is_own:
             return "it belongs to a team or another person"
         sizes = {stored.rowid: picture_size(stored.record) or 0 for stored in (picture, *others.values())}
         if len(sizes) > MAX_PICTURES or sum(sizes.values()) > MAX_TOTAL_PICTURE_BYTES:
@@ -384,6 +438,12 @@ def _describe_comment_readers(view: PeopleView, question: ItemState, other_side:
         audience = describe_audience(view, question.audience or PUBLIC)
         readers.append(f"the team {audience}" if question.circle else audience)
     return ", and ".join(readers) or "the question's readers"
+
+
+def _describe_question_readers(view: PeopleView, question: ItemState, asker: str) -> str:
+    if question.circle:
+        return f"all of the team {audience_label(view, question.circle)}"
+    return f"all whom {asker} trusts"
 
 
 def _distinct_local_links(text: str) -> list[tuple[str, bool]]:

@@ -45,6 +45,7 @@ from pknd.items.references import find_with_state
 from pknd.items.remarks.answer_links import can_link
 from pknd.items.remarks.onward import read_other_side
 from pknd.items.remarks.service import RemarkService, validate_text
+from pknd.items.versions.authorship import is_own_team_page
 from pknd.items.versions.history import identify_person
 from pknd.questions.public_names import public_name
 from pknd.questions.statuses import report_draft
@@ -115,11 +116,22 @@ class Referrals:
                 for text in texts[:_MAX_SUGGESTED_NOTES]
             )
 
-        notes = describe_own(guesses.own_notes)
-        team_pages = describe_own(guesses.team_pages)
         solved = tuple(_as_matching_note(earlier, earlier.author) for earlier in guesses.solved)
         can_enclose_note = owner != view.me and owner in view.friends_and_colleagues
         referral = referral_in(record)
+        other_side = read_other_side(db, view, record, record.id) if referral else None
+        problem = other_side.problem if other_side else ""
+        if referral:
+            can_enclose_note = can_enclose_note and body_of(record).relays and not problem
+        best_pages = guesses.team_pages[:_MAX_SUGGESTED_NOTES]
+        # A link is better than a copy, where all readers can open it.
+        pages_to_send = [
+            page
+            for page in best_pages
+            if can_enclose_note and not can_link(db, view, record, page) and is_own_team_page(db, page, view)
+        ]
+        notes = describe_own([*guesses.own_notes, *pages_to_send])
+        team_pages = describe_own([page for page in best_pages if page not in pages_to_send])
         if referral is None:
             forwarding_info = self._describe_forwarding(db, view, question, owner, guesses.people)
             return replace(
@@ -129,13 +141,11 @@ class Referrals:
                 solved=solved,
                 team_pages=team_pages,
             )
-        other_side = read_other_side(db, view, record, record.id)
-        problem = other_side.problem if other_side else ""
         return Passing(
             asker=view.passed_on_name(referral.asker, owner),
             readers=referral.readers,
             notes=notes,
-            takes_notes=can_enclose_note and body_of(record).relays and not problem,
+            takes_notes=can_enclose_note,
             problem=problem,
             solved=solved,
             team_pages=team_pages,

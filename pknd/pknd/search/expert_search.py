@@ -31,7 +31,7 @@ from pkn_protocol.text.languages import guess_language
 from pknd.base.memo import Memo, Slot
 from pknd.items.reading.summaries import SourceDevices, summary_of
 from pknd.items.references import find_visible_item
-from pknd.items.versions.authorship import is_own_work
+from pknd.items.versions.authorship import is_own_team_page, is_own_work
 from pknd.search.experts.credits import Credit, credit_evidence, rank_people, take_passing_credits
 from pknd.search.experts.evidence import (
     MAX_RANKED_MATCHES,
@@ -90,7 +90,7 @@ class Guesses(NamedTuple):
     own_notes: tuple[Record, ...] = ()
     """The user's notes that could be sent as an answer."""
     team_pages: tuple[Record, ...] = ()
-    """The user's texts in teams, which cannot be sent."""
+    """The user's texts in teams."""
     people: tuple[KnowingPerson, ...] = ()
     """Friends and colleagues outside the question's team. A person may be listed several times."""
     user_may_know: bool = False
@@ -263,12 +263,14 @@ class ExpertSearch:
 
     async def filter_sendable(self, items: Sequence[ItemSummary]) -> list[ItemSummary]:
         """Return those of `items` whose text the user could send as an answer."""
-        me = self._people.view.me
+        view = self._people.view
 
         def is_sendable(db: sqlite3.Connection, item: ItemSummary) -> bool:
             version = get_record(db, parse_cid(item.id))
             is_picture = (item.media_type or "").startswith("image/")
-            return version is not None and not is_picture and _may_propose(db, version.record, me)
+            if version is None or is_picture:
+                return False
+            return _may_propose(db, version.record, view.me) or is_own_team_page(db, version.record, view)
 
         return await self._env.store.read(lambda db: [item for item in items if is_sendable(db, item)])
 

@@ -17,6 +17,8 @@ class PreviewRequest:
     section: str | None = None
     """Words that choose one section of the note."""
     text: str | None = None
+    source: str | None = None
+    """Internal: with `text`, the `note` of the first preview."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +73,8 @@ class EnclosurePreview:
     """A notice on the consequences of sending the note with `EncloseRequest.for_readers`."""
     note: str | None = None
     """The id of the user's note that the text was taken from."""
+    team_notice: str = ""
+    """For a team's page, sentences that name the team, and the readers of the copy who are outside it."""
 
     @property
     def readers_in_words(self) -> str:

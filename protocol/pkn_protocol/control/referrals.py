@@ -48,7 +48,7 @@ class Passing:
     because: tuple[MatchingNote, ...] = ()
     """The best matching note or solved question of each person in `may_know`."""
     notes: tuple[MatchingNote, ...] = ()
-    """The user's own notes that may answer the question, including private notes."""
+    """The user's own notes that may answer the question, including private ones and team pages to send."""
     takes_notes: bool = False
     """Whether the user can send a note along with an answer."""
     to_teams: bool = False
@@ -61,7 +61,7 @@ class Passing:
     solved: tuple[MatchingNote, ...] = ()
     """Earlier questions that are like this one, and are solved."""
     team_pages: tuple[MatchingNote, ...] = ()
-    """The user's texts in teams that may answer the question. Unlike `notes`, they cannot be sent."""
+    """The user's texts in teams that may answer the question, unless they are among `notes`."""
     caveat: str = ""
     """For the asker, a sentence that says that the question may be personal news for nobody."""
 

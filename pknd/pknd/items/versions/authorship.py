@@ -2,9 +2,13 @@
 
 import sqlite3
 
+from pkn_protocol.mails import MAIL_FIELD, sender_of
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
+from pknd.items.versions.writers import find_other_writers
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.states import current_version, owner_of
 from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.lookup import get_record
@@ -35,3 +39,18 @@ def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
             return True
         version = get_record(db, body.derived_from)
     return False
+
+
+def is_own_team_page(db: sqlite3.Connection, version: Record, view: PeopleView) -> bool:
+    """Tell whether a version is of a text in one of the user's teams, which she alone wrote."""
+    if version.kind not in ("note", "page") or version.audience not in view.circles:
+        return False
+    body = body_of(version)
+    is_mail = sender_of(version.extra.get(MAIL_FIELD), body.excerpt, body.payload and body.payload.type)
+    return not is_mail and is_sole_writer(db, version, view.me)
+
+
+def is_sole_writer(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
+    """Tell whether no other person's words have gone into an item, as far as its records show."""
+    writers = find_other_writers(db, [version.id], me, files_are_own=True)
+    return owner_of(db, version.item_id) == me and not writers.people and not writers.has_unknown

@@ -25,8 +25,13 @@ _MAX_SOURCES = 64
 """Number of texts that are followed from one item, through copies of copies."""
 
 
-def find_other_writers(db: sqlite3.Connection, sources: Iterable[Cid], me: AuthorId) -> OtherWriters:
-    """Find who else wrote in the `sources`: items, versions or suggestions. A version counts as its item."""
+def find_other_writers(
+    db: sqlite3.Connection, sources: Iterable[Cid], me: AuthorId, *, files_are_own: bool = False
+) -> OtherWriters:
+    """Find who else wrote in the `sources`: items, versions or suggestions. A version counts as its item.
+
+    With `files_are_own`, a file that the user uploaded or imported into a team counts as her writing.
+    """
     writers = OtherWriters()
     pending = list(sources)
     visited = set[Cid]()
@@ -44,13 +49,15 @@ def find_other_writers(db: sqlite3.Connection, sources: Iterable[Cid], me: Autho
         if len(visited) == _MAX_SOURCES:
             return writers | _UNKNOWN
         visited.add(item)
-        item_writers, further_sources = _examine_item(db, item, me)
+        item_writers, further_sources = _examine_item(db, item, me, files_are_own=files_are_own)
         writers |= item_writers
         pending += further_sources
     return writers
 
 
-def _examine_item(db: sqlite3.Connection, item: Cid, me: AuthorId) -> tuple[OtherWriters, set[Cid]]:
+def _examine_item(
+    db: sqlite3.Connection, item: Cid, me: AuthorId, *, files_are_own: bool
+) -> tuple[OtherWriters, set[Cid]]:
     """Return the other writers that an item's own records name, and the sources that are still to examine."""
     versions = _versions_behind_text(stored_versions(db, item))
     ids = {version.record.id for version in versions}
@@ -63,7 +70,8 @@ def _examine_item(db: sqlite3.Connection, item: Cid, me: AuthorId) -> tuple[Othe
         record = version.record
         body = body_of(record)
         people = frozenset(authors_of(record)) - {me}
-        writers |= OtherWriters(people, is_by_assistant(record), _has_foreign_origin(record, me))
+        may_be_foreign = _has_foreign_origin(record) or (_is_from_file(record) and not files_are_own)
+        writers |= OtherWriters(people, is_by_assistant(record), record.author == me and may_be_foreign)
         origins = {*body.was, *filter(None, [body.derived_from])}
         if record.id in suggestions:
             origins.add(suggestions[record.id])
@@ -72,7 +80,9 @@ def _examine_item(db: sqlite3.Connection, item: Cid, me: AuthorId) -> tuple[Othe
             continue
         named_writers = stored_other_writers(db, version.rowid)
         if named_writers or record.extra[OTHERS_FIELD] is False:
-            writers |= named_writers
+            # A file that got new readers has an unknown writer only because it is a file.
+            is_moved_file = files_are_own and record.kind == "file" and bool(body.was)
+            writers |= OtherWriters(named_writers.people) if is_moved_file else named_writers
             examined_sources |= origins
         else:
             # Another computer of the user's wrote it, and has the names.
@@ -99,13 +109,16 @@ def _versions_behind_text(versions: Sequence[StoredRecord]) -> list[StoredRecord
     return used
 
 
-def _has_foreign_origin(version: Record, me: AuthorId) -> bool:
-    """Tell whether the user only stored a version, whose words may be anybody's."""
-    if version.author != me:
-        return False
-    body = body_of(version)
+def _is_from_file(version: Record) -> bool:
+    """Tell whether a version is a file or a team's import, of which pkn cannot know the writer."""
     is_team_import = BATCH_FIELD in version.extra and name_in(version.audience or "") is not None
+    return version.kind == "file" or is_team_import
+
+
+def _has_foreign_origin(version: Record) -> bool:
+    """Tell whether a version's author only stored it, so that its words may be anybody's."""
+    body = body_of(version)
     is_passed_on = body.speaker is not None or body.referral is not None
     is_from_web = has_page(version) or body.feed is not None
     is_rescued = RESCUED_FIELD in version.extra or body.annex is not None
-    return version.kind == "file" or is_team_import or is_passed_on or is_from_web or is_rescued
+    return is_passed_on or is_from_web or is_rescued

@@ -28,7 +28,7 @@ from pknd.social.trust.own_circles import PRIVATE
 _MAX_EXAMINED_HITS, _MAX_OFFERED_NOTES = 100, 6
 """The most search hits that are examined, and the most notes that are then offered for sending.
 
-The first limit is much higher, because many hits may be a team's pages, which cannot be sent.
+The first limit is much higher, because many hits may have other people's words, and cannot be sent.
 """
 
 
@@ -94,7 +94,7 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
             problem = error.line()
     try:
         return await _show_preview(
-            request, PreviewRequest(text=text, section=section or None), answer_text, problem, source
+            request, PreviewRequest(text=text, section=section or None, source=source), answer_text, problem
         )
     except DomainError as error:
         # Show the user's edited copy and answer again, so that a refusal loses neither.
@@ -115,7 +115,6 @@ async def _show_preview(
     preview_request: PreviewRequest,
     answer_text: str = "",
     problem: str = "",
-    source: str | None = None,
 ) -> web.Response:
     context = request.app[CONTEXT]
     preview = await context.search.note_answers.preview(request.match_info["item"], preview_request)
@@ -127,7 +126,7 @@ async def _show_preview(
         request,
         "questions/enclose.html",
         preview=preview,
-        source=preview.note or source,
+        source=preview.note,
         rendered=rendered_preview.text,
         text=preview.text,
         words=answer_text,
