@@ -46,8 +46,9 @@ def is_own_team_page(db: sqlite3.Connection, version: Record, view: PeopleView) 
     if version.kind not in ("note", "page") or version.audience not in view.circles:
         return False
     body = body_of(version)
-    is_mail = sender_of(version.extra.get(MAIL_FIELD), body.excerpt, body.payload and body.payload.type)
-    return not is_mail and is_sole_writer(db, version, view.me)
+    media_type = body.payload.type if body.payload else None
+    mail_sender = sender_of(version.extra.get(MAIL_FIELD), body.excerpt, media_type)
+    return mail_sender is None and is_sole_writer(db, version, view.me)
 
 
 def is_sole_writer(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:

@@ -41,7 +41,7 @@ def tree_reader(db: sqlite3.Connection, tree: str | AuthorId, item_filter: ItemF
 
 def _possible_titles(db: sqlite3.Connection) -> Iterator[tuple[str | AuthorId, str, str]]:
     """Yield the tree, path and text of each title that was ever set, or that a front page may give."""
-    me = OWNER.get(db)
+    me = AuthorId(OWNER.get(db) or b"")
     settings = db.execute("SELECT tree, parent, name, title FROM folder_setting WHERE title <> ''")
     for tree, parent, name, title in settings:
         yield me if tree == OWN_TREE else tree, folder_key(parent) + name, title
