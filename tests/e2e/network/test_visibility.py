@@ -18,7 +18,7 @@ from tests.conftest import REPOSITORY
 from tests.support.backups import replace_disk
 from tests.support.harness import running, wait_for
 from tests.support.internet import Internet, Machine, Site, internet
-from tests.support.released import NEWEST_RELEASE, ReleasedNode
+from tests.support.released import BRIDGE, ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("routers")]
 
@@ -122,7 +122,7 @@ def test_a_newcomer_meets_an_old_home_and_an_upgraded_one_in_their_office(tmp_pa
     with internet(tmp_path) as net:
         office, cafe = net.home(), net.home()
         anna, olga, nina = (laptop(net, name, office) for name in ("Anna", "Olga", "Nina"))
-        with running(old := ReleasedNode("Olga", tmp_path, NEWEST_RELEASE)):
+        with running(old := ReleasedNode("Olga", tmp_path, BRIDGE)):
             old.pkn("config", "set", "hidden", "false")
         with running(anna):
             assert "in this network (192.168.1.0/24), and in no other" in anna.run("up").stderr
