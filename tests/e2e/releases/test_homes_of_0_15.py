@@ -132,9 +132,11 @@ def test_stored_vectors_find_by_meaning_and_nothing_is_embedded_again(tmp_path: 
         state = vera.pkn("status")["meaning"]
         return bool(state["ready"]) and state["done"] == state["total"] == len(written)
 
+    def finds_by_meaning() -> bool:
+        return all(vera.titles(*words.split())[:1] == [title] for words, title in FOUND_BY_MEANING.items())
+
     with running(vera):
         wait_for("the model", is_ready, seconds=120)
         assert vera.pkn("verify")["bad"] == []
-        for words, title in FOUND_BY_MEANING.items():
-            wait_for(title, lambda words=words, title=title: vera.titles(*words.split())[:1] == [title])
+        wait_for("the hits by meaning", finds_by_meaning)
     assert stored_vectors(vera) == written
