@@ -82,7 +82,8 @@ def test_the_writer_answers_with_a_link_to_her_page(office):
     assert (row(ben, first)["group"], row(ben, first)["act"]) == ("help", "link")
     assert "to answer with a link: pkn answer" in ben.run("questions").stdout
     assert "--link" in ben.run("news").stdout
-    assert ben.run("answer", first, "--with", page, "--yes").returncode, "a team's page is still not sent"
+    preview = ben.run("answer", first, "--with", page).stderr
+    assert "belongs to the team works" in preview and "outside" not in preview
     ben.pkn("answer", first, "--link", page)
 
     async def press_button():
