@@ -42,6 +42,8 @@ def test_a_search_becomes_a_solution_that_the_next_person_finds(four, chromium):
     anna, carla, dora, bea = (visit.page for visit in visits)
     anna.goto(urljoin(anna.url, f"/search?q={QUESTION}"))
     press(anna, "Ask people")
+    # Her private note is among the results, so pkn proposes no words.
+    anna.get_by_label("Your question").fill(QUESTION)
     press(anna, "Ask works")
     press(carla, "Pass it on to Bea")
     expect(bea.get_by_text("Anna asks, through Carla")).to_be_visible()

@@ -259,6 +259,7 @@ def test_a_screen_reader_hears_of_answers_that_bring_the_first_result(friends, c
 
 @pytest.mark.slow
 def test_the_screen_folds_all_but_the_scope_the_filters_in_use_and_help_with_poor_results(friends, chromium):
+    friends[0].pkn("config", "set", "meaning", "off")
     visit = Visit(chromium, friends[0])
     page = visit.page
     controls = page.locator("main :is(select, button, summary, a.button):visible")
