@@ -36,7 +36,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.experts import HINT_THRESHOLD, NEWS_THRESHOLD
 from pkn_protocol.search.meaning import MIN_COSINE
 from pknd.formats.capture.syntax.excerpts import excerpt_of
-from pknd.formats.embedding.embedder import Embedder
+from pknd.formats.embedding.clients import Embedder
 from pknd.formats.embedding.models import fingerprint
 from pknd.search.experts.evidence import find_evidence, parse_question, take_passing
 from pknd.search.matching.matcher import MatcherFactory
@@ -138,7 +138,7 @@ class _Vectors:
 
     def __init__(self) -> None:
         self._fingerprint = fingerprint(english_model())
-        self._embedder = Embedder(english_model(), self._fingerprint)
+        self._embedder = Embedder(english_model(), Path("build/bench-embedding", self._fingerprint))
         self._of_question = cache(self._embed_question)
         self._of_text = cache(self._embed_text)
 
@@ -150,7 +150,7 @@ class _Vectors:
             db, [(waiting, self._of_text(texts[Cid(waiting.id)]), b"") for waiting in queue]
         )
         width = len(self._of_question(""))
-        index = VectorIndex(self._fingerprint, width)
+        index = VectorIndex(self._fingerprint, width, only_english=True)
         calibration = Calibration(np.zeros(width, np.float32), MIN_COSINE, False)
         return lambda text: QueryEmbedding(text, self._of_question(text), index, calibration)
 
@@ -168,7 +168,7 @@ class _Vectors:
             passage = [sentence.text for sentence in first_passage(sentences)]
             [embedded] = self._embedder.embed([[title, *passage]])
             vectors.append(embedded.vector)
-            del sentences[: len(embedded.sentences)]
+            del sentences[: embedded.sentence_count]
         return b"".join(map(pack_vector, vectors))
 
 

@@ -85,7 +85,7 @@ def _embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
 
 def _worker_of(node: Node) -> psutil.Process:
     children = psutil.Process(node.control.call(STATUS).pid).children()
-    return next(one for one in children if "pknd.formats.embedding.process" in one.cmdline())
+    return next(one for one in children if "embed" in one.cmdline())
 
 
 def _quality(held: Collection, member: Member, asked: Mapping[str, str]) -> list[float]:
@@ -125,7 +125,7 @@ def _half_done(held: Collection, member: Member) -> Figure:
     member.node.stop()
     with closing(sqlite3.connect(member.node.home / "pkn.db")) as db, db:
         db.execute("DELETE FROM embedding WHERE doc < (SELECT avg(doc) FROM document)")
-        db.execute("UPDATE embedding SET vectors = substr(vectors, 1, ?), sentences = x''", (_DIMENSIONS,))
+        db.execute("UPDATE embedding SET vectors = substr(vectors, 1, ?), passages = x''", (_DIMENSIONS,))
     member.node.start().pkn("config", "set", "meaning", "english")
     return _figure(
         f"{held.name}, with half of the summaries", "nDCG@10", *_quality(held, member, held.queries)

@@ -135,7 +135,9 @@ def _bare_whisper(file: Path) -> str:
     from pknd.formats.recognition.whisper import WhisperModel, decode_samples
     from pknd.formats.recognition.windows import SAMPLE_RATE
 
-    model = WhisperModel(ModelDownload("system").fetch_model(WHISPER_MODELS["base"]))
+    model = WhisperModel(
+        ModelDownload("system").fetch_model(WHISPER_MODELS["base"]), Path("build/bench-whisper")
+    )
     # The same 16 bits as in pkn, which reads two channels. On noisy speech any difference moves the windows.
     as_in_pkn = "aformat=fltp:channel_layouts=stereo,pan=mono|c0=c0"
     samples = decode_samples(_output("ffmpeg", "-i", file, "-af", as_in_pkn, "-f", "s16le", "-"))

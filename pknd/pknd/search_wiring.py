@@ -95,7 +95,7 @@ class SearchServices:
         network = self._network
         holders = self._items.holders
         recent_hits = self.copies.recent_hits
-        self.meaning = MeaningSearch(env.store, self._config, network.retention.has_room)
+        self.meaning = MeaningSearch(env, self._config, network.retention.has_room)
         self.model_offers = ModelOffers(env.store, self._config, self.meaning)
         self.queries = Queries(
             env,

@@ -18,7 +18,7 @@ from pknd.items.reading.summaries import SourceDevices
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.indexed_texts import IndexedTexts
 from pknd.network.sync.service import Sync
-from pknd.search.far_reranking import hits_to_collect
+from pknd.search.far_meaning import hits_to_collect
 from pknd.search.first_screen import FurtherHits
 from pknd.search.indexing.unread_documents import has_unindexed
 from pknd.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, MatcherFactory, MatchResult
@@ -90,6 +90,7 @@ class LocalSearch:
     async def _begin(self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool) -> _Search:
         embedding = None
         meaning_problem = ""
+        question = self._meaning.question_to_rerank(request, typed)
         if not request.words_only:
             embedding, meaning_problem = await self._meaning.embed_query(typed.words)
         return _Search(
@@ -97,6 +98,7 @@ class LocalSearch:
             typed=typed,
             is_local_only=is_local_only,
             embedding=embedding,
+            question=question,
             meaning_problem=meaning_problem,
             view=self._people.view,
             holders=self._holders(),
@@ -148,6 +150,7 @@ class _Search:
     typed: TypedQuery
     is_local_only: bool
     embedding: QueryEmbedding | None
+    question: str
     meaning_problem: str
     view: PeopleView
     holders: SourceDevices
@@ -206,6 +209,7 @@ class _Search:
             text_of=self.text_of,
             variants=self.variants,
             embedding=self.embedding,
+            question=self.question,
             meaning_problem=self.meaning_problem,
             items_arriving=self.items_arriving or has_unindexed(db, filters.private_items),
             newest_first=self.typed.newest_first,

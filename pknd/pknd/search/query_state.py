@@ -80,7 +80,9 @@ class QueryState:
     """The index's counter of changes at the time of the local search."""
     records: dict[Cid, AnyRecord] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)
-    peer_passages: dict[Cid, Passage] = field(default_factory=dict)
+    peer_passages: dict[Cid, Passage] = field(init=False)
+    vouched_passages: set[tuple[Cid, str]] = field(default_factory=set)
+    """The peers' passages, by their texts, that a known person's own computer has quoted."""
     hit_sources: dict[Cid, HitSource] = field(default_factory=dict)
     summaries: dict[Cid, dict[str, Any]] = field(default_factory=dict)
     """Cached summary fields of the hits shown so far, since each update shows them again."""
@@ -92,6 +94,8 @@ class QueryState:
     """Ids of the records in which all phrases were found, locally or by a peer that has the record."""
     embedding: QueryEmbedding | None = None
     """The query's embedding, if search by meaning is working."""
+    question: str = ""
+    """The query's words, if the reranker is to order the hits."""
     meaning_problem: str = ""
     arrangement: Arrangement | None = None
     """Cached result of `arrange`, cleared when a hit is added, or its rank or passage changes."""
@@ -99,6 +103,7 @@ class QueryState:
 
     def __post_init__(self) -> None:
         self._quoter = HitQuoter(self.scoring)
+        self.peer_passages = self.scoring.exact.peer_passages
 
     @property
     def sent_query(self) -> Query:
@@ -173,6 +178,13 @@ class QueryState:
         if self._is_quoted_by_peer(db, cid):
             return self.peer_passages[cid]
         return self._quoter.quote(db, self.records[cid], further=further) or self.peer_passages.get(cid)
+
+    def is_hearsay(self, db: sqlite3.Connection, cid: Cid) -> bool:
+        """Tell whether a hit's passage is only the claim of a computer that the user does not know."""
+        passage = self.peer_passages.get(cid)
+        if passage is None or (cid, passage.text) in self.vouched_passages:
+            return False
+        return self.passage_of(db, cid, further=False) is passage
 
     def sentences_of(self, db: sqlite3.Connection, cid: Cid) -> frozenset[str] | None:
         """Return a hit's best matching sentences, or None if too many texts have been compared."""

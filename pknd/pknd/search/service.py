@@ -1,11 +1,12 @@
 """Service that runs the user's queries.
 
 A query searches the local index, asks the peers, undoes spelling corrections that their hits disprove, and
-reranks by meaning. `Queries._run_query` has these steps in order.
+orders their hits by meaning. `Queries._run_query` has these steps in order. The reranker orders each result
+before the user sees it.
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing, closing
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -23,6 +24,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
 from pkn_protocol.search.query import excluded_parts
+from pkn_protocol.search.reranking import RERANKED_HITS
 from pkn_protocol.search.typed_query import TypedQuery
 from pkn_protocol.search.weak_hits import words_missing_in_all
 from pknd.base.services import QueryUpdate
@@ -31,7 +33,7 @@ from pknd.network.channel.connection import Connection, slowest_rtt_seconds
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
-from pknd.search.far_reranking import FarReranker, hits_to_collect
+from pknd.search.far_meaning import FarMeaning, hits_to_collect
 from pknd.search.further_results import FurtherResults
 from pknd.search.local_search import LocalSearch
 from pknd.search.matching.matcher import MatcherFactory
@@ -46,6 +48,7 @@ from pknd.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.search.presenting.hints import hint_for
 from pknd.search.presenting.results import DisplayedResults, Presenter
 from pknd.search.query_state import QueryState
+from pknd.search.reranking import rerank_results
 from pknd.search.stages import PausedQueries, Stage
 from pknd.search.unquoted_retry import query_with_retry
 from pknd.social.trust.view import CurrentView
@@ -79,6 +82,8 @@ class _QueryRun:
 
     request: QueryRequest
     typed: TypedQuery
+    shown_limit: int
+    """The number of hits that the user wants. For the reranker, `request` may ask for more."""
     started_at: float
     has_default_timeout: bool
     timeout_ms: int
@@ -124,7 +129,6 @@ class Queries:
         self._unresponsive = unresponsive
         self._recent_hits = recent_hits
         self._before_peers = PausedQueries[tuple[QueryState, DisplayedResults]](env.monotonic)
-        self._before_meaning = PausedQueries[Callable[[], Awaitable[QueryResult]]](env.monotonic)
         self.spans = Spans(env.store)
         self._running_count = 0
         self._idle = asyncio.Event()
@@ -174,7 +178,14 @@ class Queries:
     ) -> dict[Cid, float]:
         """Rank the hits of a peer's answer among those of `state`. Return their scores by id."""
         add_hit_sources(state.hit_sources, part, connection, self._people.view)
-        return await self._peer_hit_merger.merge_hits(state, part.hits, connection.peer.author)
+        return await self._merge_part(state, part, connection)
+
+    async def _merge_part(
+        self, state: QueryState, part: AnswerPart, connection: Connection
+    ) -> dict[Cid, float]:
+        return await self._peer_hit_merger.merge_hits(
+            state, part.hits, connection.peer.author, is_forwarded=part.is_forwarded
+        )
 
     async def is_word_prefix(self, prefix: str) -> bool:
         """Tell whether any word in the local texts begins with `prefix`."""
@@ -202,10 +213,7 @@ class Queries:
         stage: Stage,
         context: QueryContext,
     ) -> AsyncGenerator[QueryUpdate]:
-        """Run a query once, without a retry: search locally, ask the peers, and rerank by meaning."""
-        if stage is Stage.MEANING and (resume := self._before_meaning.get(request)):
-            yield QueryUpdate(await resume(), final=True)
-            return
+        """Run a query once, without a retry: search locally, ask the peers, and order their hits."""
         run = await self._start_locally(request, typed, stage, has_default_timeout=has_default_timeout)
         if context.stored_hits:
             await self._merge_stored_hits(run.state, context.stored_hits)
@@ -217,9 +225,13 @@ class Queries:
             for connection in run.fan_out.final_parts:
                 context.answered[connection.peer.author] = connection.peer.device
             await self._undo_wrong_corrections(run)
-        async with aclosing(self._finish(run, stage)) as updates:
-            async for update in updates:
-                yield update
+        far_meaning = self._far_meaning(run.state)
+        if far_meaning.is_needed:
+            if not run.state.question:
+                yield QueryUpdate(replace(await self._build_result(run), ordering=True), final=False)
+            await far_meaning.rank_again(self._env.store)
+            run.shown = None
+        yield QueryUpdate(await self._build_final_result(run), final=True)
 
     async def _start_locally(
         self, request: QueryRequest, typed: TypedQuery, stage: Stage, *, has_default_timeout: bool
@@ -228,6 +240,9 @@ class Queries:
         started_at = self._env.monotonic()
         scope = Scope.LOCAL if stage is Stage.LOCAL else request.scope
         recipients = self.choose_recipients(scope, typed.required("team") or request.circle)
+        shown_limit = request.limit
+        if self._semantic_search.question_to_rerank(request, typed):
+            request = replace(request, limit=max(shown_limit, RERANKED_HITS))
         state, shown = await self._search_or_resume(request, typed, stage, recipients)
         local_scores = {cid: rank.score for cid, rank in state.ranks.items()}
         timeout_ms = request.timeout_ms
@@ -237,6 +252,7 @@ class Queries:
         return _QueryRun(
             request=replace(request, scope=scope),
             typed=typed,
+            shown_limit=shown_limit,
             started_at=started_at,
             has_default_timeout=has_default_timeout,
             timeout_ms=timeout_ms,
@@ -257,8 +273,10 @@ class Queries:
         peers_follow = stage is Stage.LOCAL and request.scope is not Scope.LOCAL
         is_local_only = not (recipients.peers or peers_follow)
         state, shown = await self._local_search.search(request, typed, is_local_only=is_local_only)
+        # Before any peer is asked, since the reranker must not use up their time.
+        shown = await rerank_results(self._semantic_search, state, shown)
         # An arrival can end without a commit, and the order by meaning will replace the ranks by words.
-        if peers_follow and not (state.items_arriving or self._reranker(state).is_needed):
+        if peers_follow and not (state.items_arriving or self._far_meaning(state).is_needed):
             self._before_peers.add(request, (state, shown), stamp)
         return state, shown
 
@@ -285,7 +303,9 @@ class Queries:
         with closing(run.fan_out):
             while True:
                 _send_requests(run, planner_effects, message)
-                if any(isinstance(effect, TopChanged) for effect in planner_effects):
+                has_new_top = any(isinstance(effect, TopChanged) for effect in planner_effects)
+                # A question's list changes only once, since each new order would take the reranker's time.
+                if has_new_top and not run.state.question:
                     is_changed = True
                 if run.planner.finished:
                     return
@@ -332,35 +352,13 @@ class Queries:
         as_typed_state, _ = await self._local_search.search(as_typed_request, run.typed, is_local_only=False)
         as_typed_state.hit_sources = state.hit_sources
         for connection, part in run.fan_out.parts:
-            await self._peer_hit_merger.merge_hits(as_typed_state, part.hits, connection.peer.author)
+            await self._merge_part(as_typed_state, part, connection)
         if as_typed_state.ranks:
             run.state = as_typed_state
             run.shown = None
 
-    def _reranker(self, state: QueryState) -> FarReranker:
-        return FarReranker(self._semantic_search, state, self._people.view)
-
-    async def _finish(self, run: _QueryRun, stage: Stage) -> AsyncGenerator[QueryUpdate]:
-        """Yield the final result. If reranking by meaning is slow, first yield the order by words."""
-        reranker = self._reranker(run.state)
-
-        async def rerank_by_meaning() -> QueryResult:
-            await reranker.rerank(self._env.store)
-            run.shown = None
-            return await self._build_final_result(run)
-
-        if reranker.is_slow:
-            result_by_words = replace(await self._build_final_result(run), ordering=True)
-            if stage in (Stage.LOCAL, Stage.PEERS):
-                self._before_meaning.add(run.request, rerank_by_meaning)
-                yield QueryUpdate(result_by_words, final=True)
-                return
-            yield QueryUpdate(result_by_words, final=False)
-        if reranker.is_needed:
-            result = await rerank_by_meaning()
-        else:
-            result = await self._build_final_result(run)
-        yield QueryUpdate(result, final=True)
+    def _far_meaning(self, state: QueryState) -> FarMeaning:
+        return FarMeaning(self._semantic_search, state, self._people.view)
 
     async def _build_final_result(self, run: _QueryRun) -> QueryResult:
         """Build a result that also says who was asked, and whom the user could ask a question."""
@@ -381,7 +379,8 @@ class Queries:
         if run.shown is None or run.shown.view is not self._people.view:
             run.shown = await self._present_hits(run)
         shown = run.shown
-        has_hits = bool(shown.hits)
+        hits = shown.hits[: run.shown_limit]
+        has_hits = bool(hits)
         return QueryResult(
             query=run.request.query,
             complete=complete and (has_hits or not state.items_arriving),
@@ -389,9 +388,10 @@ class Queries:
             peers_asked=planner.asked,
             peers_answered=planner.answers,
             elapsed_ms=(self._env.monotonic() - run.started_at) * 1000,
-            hits=shown.hits,
+            hits=hits,
             good=shown.has_good_hit,
-            missing_words=words_missing_in_all(shown.hits),
+            reranked=shown.is_reranked,
+            missing_words=words_missing_in_all(hits),
             hint=hint_for(state.query, has_results=has_hits, is_sent_to_peers=planner.asked > 0),
             advice=tuple(map(str, run.typed.advice)),
             excluded=excluded_parts(state.query.text),
@@ -411,7 +411,7 @@ class Queries:
         self._recent_hits.remember(
             {cid: state.hit_sources[cid] for cid in state.summaries if cid in state.hit_sources}
         )
-        return shown
+        return await rerank_results(self._semantic_search, state, shown)
 
     def _now_ms(self) -> float:
         return self._env.monotonic() * 1000

@@ -19,9 +19,7 @@ class Stage(Enum):
     LOCAL = auto()
     """Search this computer, and ask nobody yet."""
     PEERS = auto()
-    """Ask the peers too, but leave their hits in the order of words if the model would have to run."""
-    MEANING = auto()
-    """Order the peers' hits by meaning."""
+    """Ask the peers too."""
 
 
 class PausedQueries[Work]:
@@ -31,24 +29,18 @@ class PausedQueries[Work]:
         self._monotonic = monotonic
         self._queries = Memo(_MAX_PAUSED_QUERIES)
 
-    def add(self, request: QueryRequest, work: Work, stamp: Hashable = None) -> None:
+    def add(self, request: QueryRequest, work: Work, stamp: Hashable) -> None:
         """Keep a query's work. `stamp` identifies the state of its inputs, from before it began."""
         self._slot(request, stamp).store((self._monotonic(), work))
 
-    def get(self, request: QueryRequest, stamp: Hashable = None) -> Work | None:
-        """Return a query's work, unless it has another `stamp` or was paused too long ago."""
-        paused = self._slot(request, stamp).value
-        if paused is None:
-            return None
-        paused_at, work = paused
-        return work if self._monotonic() - paused_at < _MAX_PAUSE_SECONDS else None
-
     def take(self, request: QueryRequest, stamp: Hashable) -> Work | None:
-        """Like `get`, for work that the next stage changes, so that only one request may have it."""
-        work = self.get(request, stamp)
-        if work is not None:
-            self._slot(request, stamp).store(None)
-        return work
+        """Remove and return a query's work, unless it has another `stamp` or was paused too long ago."""
+        slot = self._slot(request, stamp)
+        if slot.value is None:
+            return None
+        paused_at, work = slot.value
+        slot.store(None)
+        return work if self._monotonic() - paused_at < _MAX_PAUSE_SECONDS else None
 
     def _slot(self, request: QueryRequest, stamp: Hashable) -> Slot[tuple[float, Work] | None]:
         # A retry has only the remaining time, and "this week" begins later with each request.

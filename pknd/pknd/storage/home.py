@@ -56,6 +56,11 @@ class Home:
         return self.folder / "tor"
 
     @property
+    def models(self) -> Path:
+        """Folder with the models in use, converted for CTranslate2. No backup includes it."""
+        return self.folder / "models"
+
+    @property
     def log(self) -> Path:
         return self.folder / "pknd.log"
 

@@ -2,8 +2,10 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from math import inf
 
 from pkn_protocol.control.query import Hit, Suggestion
+from pkn_protocol.search.weights import JUST_BELOW
 
 _MIN_SHARE_OF_BEST, _MAX_SHARE_OF_BEST = 0.3, 0.45
 """The range of the score below which a hit is weak, as shares of the best score."""
@@ -17,25 +19,45 @@ def weak_threshold(scores: Iterable[float]) -> float:
     return min(max(_SHARE_OF_SECOND * second, _MIN_SHARE_OF_BEST * best), _MAX_SHARE_OF_BEST * best)
 
 
-def find_weak_places(scores: Sequence[float], is_incomplete: Callable[[int], bool]) -> set[int]:
-    """Find the places of the hits after the first that are incomplete, and score far below the best.
+def count_unfolded(scores: Sequence[float], is_incomplete: Callable[[int], bool]) -> int:
+    """Count the hits before the weak ones: the last hits that are incomplete, and score far below the best.
 
     `is_incomplete` tells whether the hit at a place lacks a word or is scattered.
     """
     threshold = weak_threshold(scores)
-    return {place for place in range(1, len(scores)) if scores[place] < threshold and is_incomplete(place)}
+    count = len(scores)
+    while count > 1 and scores[count - 1] < threshold and is_incomplete(count - 1):
+        count -= 1
+    return count
 
 
 def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
-    """Mark the weak hits, and unmark the others."""
-    weak_places = find_weak_places(
-        [hit.score for hit in hits], lambda place: bool(hits[place].missing_words or hits[place].scattered)
+    """Mark the weak hits, and unmark the others. Tables of contents move down to the weak ones."""
+    others = [hit for hit in hits if not hit.only_links]
+    count = count_unfolded(
+        [hit.score for hit in others],
+        lambda place: bool(others[place].missing_words or others[place].scattered),
     )
-    marked_hits = []
-    for place, hit in enumerate(hits):
-        is_weak = place in weak_places or hit.only_links
-        marked_hits.append(hit if hit.weak == is_weak else replace(hit, weak=is_weak))
-    return tuple(marked_hits)
+    ceiling = JUST_BELOW * min((hit.score for hit in others[:count]), default=inf)
+    contents_pages = [rescored(hit, min(hit.score, ceiling), "contents") for hit in hits if hit.only_links]
+    return _mark_from(count, [*others[:count], *contents_pages, *others[count:]])
+
+
+def fold_only_last(hits: Sequence[Hit]) -> tuple[Hit, ...]:
+    """Unmark the weak hits that stand before one that is not weak, so that none hides below a worse one."""
+    return _mark_from(max((place for place, hit in enumerate(hits, 1) if not hit.weak), default=0), hits)
+
+
+def _mark_from(first_weak: int, hits: Sequence[Hit]) -> tuple[Hit, ...]:
+    return tuple(
+        hit if hit.weak == (place >= first_weak) else replace(hit, weak=not hit.weak)
+        for place, hit in enumerate(hits)
+    )
+
+
+def rescored(hit: Hit, score: float, factor_name: str) -> Hit:
+    """Return a hit with another score, whose explanation has the change as a further factor."""
+    return replace(hit, score=score, explain=hit.explain and {**hit.explain, factor_name: score / hit.score})
 
 
 def words_missing_in_all(hits: Sequence[Hit]) -> tuple[str, ...]:

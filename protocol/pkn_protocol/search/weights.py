@@ -95,8 +95,16 @@ SOLVED_FACTOR = 1.5
 # meaning
 QUESTION_WEIGHT = 0.4
 """The share of meaning in the text score for a question, whose answer often uses other words."""
+SHORT_TEXTS_WEIGHT = 0.7
+"""Its share for a question among short texts, which a few vectors describe well."""
 KEYWORD_WEIGHT = 0.1
 """Its share for keywords, which are often names that the model does not know."""
+
+# reranker
+LOGIT_DIVISOR = 6.0
+"""A hit's score is multiplied by e to the power of its best logit divided by this."""
+SHORT_LOGIT_DIVISOR = 24.0
+"""The same among short texts, which meaning orders better than the reranker does."""
 
 # form, summary, answer
 JUST_BELOW = 0.9

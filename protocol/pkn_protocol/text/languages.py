@@ -165,6 +165,16 @@ def known_language(text: str, recorded: str | None = None, default: str | None =
     return _known_by_words(_take_sample(text))
 
 
+def is_english_tag(lang: str | None) -> bool:
+    """Tell whether a record's `lang` means English, as a missing one does."""
+    return primary(lang or "en") == "en"
+
+
+def may_be_english(text: str) -> bool:
+    """Tell whether neither the script nor the words of a short text, such as a query, say otherwise."""
+    return not _find_main_script(text) and _known_by_words(_take_sample(text)) in ("", "en")
+
+
 @word_cache(maxsize=256)
 def _known_by_words(sample: str) -> str:
     guess = guess_by_telltale_words(sample, "") or _guess_by_words(sample, "", _KNOWN_SCORE_MARGIN)

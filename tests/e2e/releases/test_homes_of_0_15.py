@@ -18,6 +18,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.search.meaning import is_question
 from tests.support.harness import AnyNode, Node, running, wait_for
 from tests.support.helpers import awake
 from tests.support.homes import HOMES, VERAS_WORDS, unpack
@@ -139,4 +140,10 @@ def test_stored_vectors_find_by_meaning_and_nothing_is_embedded_again(tmp_path: 
         wait_for("the model", is_ready, seconds=120)
         assert vera.pkn("verify")["bad"] == []
         wait_for("the hits by meaning", finds_by_meaning)
+        # She has agreed to one model only.
+        assert vera.pkn("status")["meaning"]["lacks_reranker"]
+        assert not (vera.home / "models" / "reranker").exists()
+        vera.pkn("config", "set", "meaning", "english")
+        question = next(words for words in FOUND_BY_MEANING if is_question(words))
+        wait_for("the reranker", lambda: vera.pkn("query", question)["reranked"], seconds=120)
     assert stored_vectors(vera) == written

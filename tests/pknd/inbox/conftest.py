@@ -55,7 +55,7 @@ class Reader:
         def holders() -> SourceDevices:
             return SourceDevices("", {})
 
-        meaning = MeaningSearch(self.env.store, config, lambda _size, _share: asyncio.sleep(0, True))
+        meaning = MeaningSearch(self.env, config, lambda _size, _share: asyncio.sleep(0, True))
         expert_search = ExpertSearch(
             self.env, config, self, holders, meaning, RecentHits(), matchers := MatcherFactory()
         )

@@ -10,16 +10,16 @@ from playwright.sync_api import expect
 
 from pkn_protocol.control.news import FOLLOW_NEWS, NEWS
 from pkn_protocol.control.query import QUERY, QueryRequest
-from pknd.formats.embedding.embedder import Embedder
-from pknd.search.peers.waiting import QueryFanOut
+from pknd.formats.embedding.clients import Embedder
 from pknd.storage.store.settings import RERANKER_UNASKED
 from tests.support.chain import chain as chain
 from tests.support.chain import publish, run
 from tests.support.chain import short_chain as short_chain
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
-from tests.support.harness import running, wait_for
+from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+from tests.support.models import ANSWER_TIMEOUT, english_model, turn_on_models
 from tests.support.page import read_view
 from tests.support.screens import terminal_rows
 
@@ -34,7 +34,7 @@ BY_WORDS, BY_MEANING = ["Seeds", "Vacation"], ["Vacation", "Seeds"]
 
 @pytest.fixture(autouse=True)
 def _patience_for_a_busy_machine(monkeypatch):
-    monkeypatch.setattr("pknd.search.meaning.model._ANSWER_TIMEOUT_SECONDS", 60)
+    monkeypatch.setattr(ANSWER_TIMEOUT, 60)
 
 
 @pytest.fixture
@@ -55,13 +55,6 @@ def embedded(monkeypatch):
 def anna(tmp_path):
     with running(node := InsideNode("Anna", tmp_path)):
         yield node
-
-
-def turn_on(*people):
-    for person in people:
-        person.pkn("config", "set", "meaning", "english")
-    wait_for("the models", lambda: all(person.pkn("status")["meaning"]["ready"] for person in people))
-    settle()
 
 
 def reasons(person):
@@ -85,7 +78,7 @@ def test_suggestions_and_news_are_renewed_when_the_vectors_are_ready(short_chain
     assert suggested(question) == []
     following = carla.control.lines(FOLLOW_NEWS)
     next(following)
-    turn_on(carla)
+    turn_on_models(carla)
     update = ThreadPoolExecutor(1).submit(next, following).result(timeout=30)
     following.close()
     assert PAID in [line["item"]["title"] for line in update["news"]["lines"]]
@@ -105,11 +98,11 @@ def test_suggestions_and_news_are_renewed_when_the_vectors_are_ready(short_chain
 
 
 @pytest.mark.parametrize("steps", [2, 3])
-def test_far_results_come_by_words_and_then_by_meaning(chain, embedded, steps):
+def test_far_results_are_ordered_by_meaning(chain, embedded, steps):
     anna, holder = chain[0], chain[steps]
     publish(holder, VACATION)
     publish(holder, SEEDS)
-    turn_on(anna)
+    turn_on_models(anna)
 
     def results(**options):
         events = anna.control.lines(QUERY, QueryRequest(LEAVE, timeout_ms=30_000, **options))
@@ -120,42 +113,23 @@ def test_far_results_come_by_words_and_then_by_meaning(chain, embedded, steps):
 
     assert results(words_only=True)[-1] == (False, BY_WORDS)
     assert not embedded
-    assert results()[-2:] == [(True, BY_WORDS), (False, BY_MEANING)]
+    assert [result for result in results() if result[1]][-1:] == [(False, BY_MEANING)]
+    assert not any(is_ordering for is_ordering, _ in results())
     assert results(limit=1)[-1] == (False, ["Vacation"])
     assert sorted(embedded) == BY_WORDS
     assert anna.asked_of_disk("SELECT count(*) FROM embedding") == [(0,)]
     [first, _] = anna.query(LEAVE, "--explain", "--timeout", "30")
     assert sum(first["text_parts"].values()) == pytest.approx(first["explain"]["text"])
+    # Without the reranker, the order by words comes first.
+    turn_on_models(anna, model=english_model())
+    assert results()[-2:] == [(True, BY_WORDS), (False, BY_MEANING)]
 
 
-def test_the_list_waits_while_the_user_points_at_it(short_chain, chromium, monkeypatch):
+def test_the_browser_orders_far_results_and_can_ask_the_peers_again(short_chain, chromium, monkeypatch):
     anna, _, bea = short_chain
     publish(bea, VACATION)
     publish(bea, SEEDS)
-    turn_on(anna)
-    visit = Visit(chromium, anna)
-    page, held = visit.page, []
-    page.route("**/search?*order=meaning*", lambda route: held.append(route))
-    page.goto(urljoin(page.url, f"/search?q={LEAVE}&since=week"))
-    results = page.locator(".results > li")
-    expect(page.locator("#ordering")).to_be_visible()
-    expect(results).to_contain_text(BY_WORDS)
-    results.first.hover()
-    monkeypatch.setattr(QueryFanOut, "ask", lambda *_: pytest.fail("the peers were asked again"))
-    held.pop().continue_()
-    expect(page.get_by_role("link", name="Show the new order")).to_be_visible()
-    expect(results).to_contain_text(BY_WORDS)
-    page.mouse.move(0, 0)
-    expect(results).to_contain_text(BY_MEANING)
-    expect(page.locator("#ordering")).to_have_count(0)
-    visit.close()
-
-
-def test_waiting_longer_after_the_new_order_asks_the_peers_again(short_chain, chromium, monkeypatch):
-    anna, _, bea = short_chain
-    publish(bea, VACATION)
-    publish(bea, SEEDS)
-    turn_on(anna)
+    turn_on_models(anna)
     asked = []
 
     async def silent(env, connection, ask, **_):
@@ -178,7 +152,7 @@ def test_waiting_longer_after_the_new_order_asks_the_peers_again(short_chain, ch
 @pytest.mark.parametrize("answer", ["english", "off"])
 def test_a_user_who_has_a_model_is_asked_once_for_the_reranker(anna, chromium, monkeypatch, answer):
     monkeypatch.setattr("pkn_cli.output.meaning.is_terminal", lambda _: True)
-    turn_on(anna)
+    turn_on_models(anna)
     run(anna.inside.env.store.write(lambda db: RERANKER_UNASKED.put(db, b"")))
     line = "pkn config set meaning english (downloads 92 MB from Hugging Face"
     assert line in " ".join(anna.run("status").stdout.split())

@@ -5,12 +5,11 @@ import random
 import shutil
 import threading
 from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
 
-import psutil
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -20,7 +19,7 @@ from pkn_cli.assistants.server import create_server
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult
-from pknd.formats.embedding.embedder import Embedder
+from pknd.formats.embedding.clients import Embedder
 from pknd.formats.embedding.models import LENGTH_CONFIG, PUBLISHED_MODELS, fingerprint
 from pknd.formats.hub.download import CONFIG_FILE, WEIGHTS_FILE, ModelDownload, ModelError
 from pknd.search.meaning.indexer import split_sentences
@@ -30,7 +29,7 @@ from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage
 from tests.support.inside import Inside
 from tests.support.machines import befriend, readable
-from tests.support.models import english_model
+from tests.support.models import ANSWER_TIMEOUT, english_model, model_processes
 from tests.support.page import Browser, published
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
@@ -39,7 +38,6 @@ from tests.support.settling import settle
 from tests.support.sharing import rows
 
 needs_model = pytest.mark.needs("model")
-PATIENCE = "pknd.search.meaning.model._ANSWER_TIMEOUT_SECONDS"
 DAYS_OFF = "How many days off do I get?"
 VACATION = "# Vacation\n\nEach employee has five weeks of paid leave a year."
 BREAD = "# Sourdough\n\nFeed the starter, knead the dough and bake the loaf."
@@ -59,7 +57,7 @@ Employees who drive may leave their **vehicles** in the underground garage for f
 
 @pytest.fixture(autouse=True)
 def _patience_for_a_busy_machine(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(PATIENCE, 60)
+    monkeypatch.setattr(ANSWER_TIMEOUT, 60)
 
 
 async def ask(person: Inside, words: str, **more: Any) -> QueryResult:
@@ -81,16 +79,6 @@ async def embedded(person: Inside) -> int:
 async def alerts(person: Inside) -> str:
     await settle()
     return "\n".join(one.text for one in await person.daemon.frontends.report.alerts())
-
-
-def workers() -> list[psutil.Process]:
-    found = []
-    for one in psutil.Process().children():
-        # A child may end at any moment.
-        with suppress(psutil.NoSuchProcess):
-            if one.status() != psutil.STATUS_ZOMBIE and "pknd.formats.embedding.process" in one.cmdline():
-                found.append(one)
-    return found
 
 
 @pytest.mark.slow
@@ -138,7 +126,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         related = await anna.daemon.search.expert_search.find_related(bread, limit=5)
         assert "Vacation" in [one.title for one in related.items]
 
-        workers()[0].kill()
+        model_processes("embed")[0].kill()
         assert await found(anna, DAYS_OFF) == ["Holidays", "Vacation"]
         await bruno.daemon.items.service.retract(vacation)
         assert await embedded(anna) == 2
@@ -148,7 +136,7 @@ async def test_a_friends_notes_are_found_in_other_words(
     await browser.send("/meaning", model="off")
     await settle()
     assert not rows(anna, "SELECT doc FROM embedding")
-    assert workers() == []
+    assert model_processes("embed") == model_processes("rerank") == []
 
 
 @pytest.mark.slow
@@ -202,6 +190,10 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(
     vectors = rows(anna, "SELECT vectors FROM embedding")
 
     (folder / WEIGHTS_FILE).write_bytes(b"cut")
+    assert await found(anna, DAYS_OFF) == ["Vacation"]
+    shutil.rmtree(anna.env.home / "models")
+    [worker] = model_processes("embed")
+    worker.kill()
     result = await ask(anna, "paid leave")
     assert result.hits and result.meaning_problem == "searched by words only: the model's files have changed"
     assert "have changed" in await alerts(anna)
@@ -231,8 +223,8 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
     await published(anna, VACATION)
     await anna.config.set("meaning", "english")
     assert await embedded(anna) == 1
-    monkeypatch.setattr(PATIENCE, 0.02)
-    [worker] = workers()
+    monkeypatch.setattr(ANSWER_TIMEOUT, 0.02)
+    [worker] = model_processes("embed")
     worker.suspend()
     try:
         async with asyncio.timeout(30):
@@ -241,7 +233,7 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
                 result = await ask(anna, "paid leave")
                 assert result.hits and "did not answer in time" in result.meaning_problem
                 # A later question that waited would miss the deadline.
-                monkeypatch.setattr(PATIENCE, 60)
+                monkeypatch.setattr(ANSWER_TIMEOUT, 60)
             await published(anna, BREAD)
     finally:
         worker.resume()
@@ -303,11 +295,11 @@ async def test_a_full_disk_pauses_embedding_and_not_search(anna: Inside) -> None
 
 @pytest.mark.slow
 @needs_model
-def test_any_text_gets_vectors_whatever_shares_its_request() -> None:
+def test_any_text_gets_vectors_whatever_shares_its_request(tmp_path: Path) -> None:
     chance = random.Random(1)
     odd = ["", "\0", "\ud800", "\u200b\u0301", "[SEP]", "x" * 8000, "休" * 900]
     odd += ["".join(chr(chance.randrange(0x3000)) for _ in range(40)) for _ in range(20)]
-    embedder = Embedder(english_model(), fingerprint(english_model()))
+    embedder = Embedder(english_model(), tmp_path / "embedding" / fingerprint(english_model()))
     with closing(embedder.worker):
         *_, among = embedder.embed([*([text] * 3 for text in odd), ["", DAYS_OFF]])
         [alone] = embedder.embed([["", DAYS_OFF]])

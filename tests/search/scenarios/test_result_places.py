@@ -11,6 +11,7 @@ from tests.support.chromium import Visit, chromium
 from tests.support.documents import docx
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+from tests.support.models import ANSWER_TIMEOUT
 from tests.support.released import ReleasedNode
 
 __all__ = ["chromium"]
@@ -109,7 +110,7 @@ def test_the_end_of_a_very_long_text_is_found(tmp_path: Path) -> None:
 def test_one_click_repeats_a_search_by_meaning(
     chromium: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.search.meaning.model._ANSWER_TIMEOUT_SECONDS", 60)
+    monkeypatch.setattr(ANSWER_TIMEOUT, 60)
     anna = InsideNode("Anna", tmp_path)
     with running(anna):
         anna.publish("# Vacation\n\nEach employee has five weeks of paid leave a year.")

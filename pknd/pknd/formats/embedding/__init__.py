@@ -1,1 +1,1 @@
-"""Sentence models, and the process that turns texts into vectors."""
+"""Sentence models and the reranker, and the process that runs one of them."""

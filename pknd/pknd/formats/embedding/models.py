@@ -1,4 +1,4 @@
-"""Embedding models that the settings can name, and the fingerprint of a model's files."""
+"""Models that the setting `meaning` can bring, and the fingerprint of a model's files."""
 
 import hashlib
 from collections.abc import Iterable
@@ -19,6 +19,8 @@ LENGTH_CONFIG, POOLING_CONFIG = "sentence_bert_config.json", "1_Pooling/config.j
 `LENGTH_CONFIG` has the maximum text length. `POOLING_CONFIG` says how token vectors are combined into a
 text's vector.
 """
+CONVERTED_SETTINGS = "settings.json"
+"""Name of the file in a converted model that has pkn's part of the configuration."""
 _MODEL_FILES = (CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE, LENGTH_CONFIG, POOLING_CONFIG)
 _MEAN_POOLING_CONFIG_DIGEST = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
 PUBLISHED_MODELS = {
@@ -45,6 +47,15 @@ PUBLISHED_MODELS = {
         },
     ),
 }
+PUBLISHED_RERANKER = PublishedModel(
+    "cross-encoder/ms-marco-MiniLM-L6-v2",
+    "233902d25c440f23af6f7d6e94d2946bac0bee0a",
+    {
+        CONFIG_FILE: "380e02c93f431831be65d99a4e7e5f67c133985bf2e77d9d4eba46847190bacc",
+        TOKENIZER_FILE: "d241a60d5e8f04cc1b2b3e9ef7a4921b27bf526d9f6050ab90f9267a1f9e5c66",
+        WEIGHTS_FILE: "821d1aa69520101d6e0737f78a042ae25b19e5cb9160701909d10434f4aeb0ae",
+    },
+)
 
 
 def fingerprint(folder: Path) -> str:

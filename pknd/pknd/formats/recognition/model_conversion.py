@@ -8,10 +8,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 from ctranslate2.specs import WhisperSpec
 
-from pknd.formats.hub.tensors import Floats, TensorFile
+from pknd.formats.hub.tensors import TensorFile
 
 
 def load_vocabulary(tokenizer: Path) -> dict[int, str]:
@@ -20,45 +19,30 @@ def load_vocabulary(tokenizer: Path) -> dict[int, str]:
     return {number: token for token, number in definition["model"]["vocab"].items()} | added
 
 
-def convert_model(config: Mapping[str, Any], tokens: Mapping[int, str], weights: Path, folder: str) -> None:
+def convert_model(config: Mapping[str, Any], tokens: Mapping[int, str], weights: Path, folder: Path) -> None:
     """Convert a Whisper model to CTranslate2's format with 8-bit weights, and save it in `folder`."""
     tensors = TensorFile(weights, "model.")
     sizes = ("encoder_layers", "encoder_attention_heads", "decoder_layers", "decoder_attention_heads")
     spec = WhisperSpec(*(config[name] for name in sizes))
 
-    def load_bias(name: str) -> Floats:
-        # The key projection of an attention layer has no bias.
-        return (
-            np.zeros(config["d_model"], np.float32)
-            if name.endswith("k_proj")
-            else tensors.read_tensor(f"{name}.bias")
-        )
-
-    def set_linear(layer: Any, *names: str) -> None:
-        layer.weight = np.concatenate([tensors.read_tensor(f"{name}.weight") for name in names])
-        layer.bias = np.concatenate(list(map(load_bias, names)))
-
-    def set_layer_norm(layer: Any, name: str) -> None:
-        layer.gamma, layer.beta = tensors.read_tensor(f"{name}.weight"), load_bias(name)
-
     def set_attention(layer: Any, name: str, *fused: str) -> None:
-        set_layer_norm(layer.layer_norm, f"{name}_layer_norm")
+        tensors.fill_layer_norm(layer.layer_norm, f"{name}_layer_norm")
         for part, group in zip(layer.linear, (*fused, "out"), strict=True):
-            set_linear(part, *(f"{name}.{projection}_proj" for projection in group.split()))
+            tensors.fill_linear(part, *(f"{name}.{projection}_proj" for projection in group.split()))
 
     for stack, name in ((spec.encoder, "encoder"), (spec.decoder, "decoder")):
         stack.position_encodings.encodings = tensors.read_tensor(f"{name}.embed_positions.weight")
-        set_layer_norm(stack.layer_norm, f"{name}.layer_norm")
+        tensors.fill_layer_norm(stack.layer_norm, f"{name}.layer_norm")
         for number, layer in enumerate(stack.layer):
             prefix = f"{name}.layers.{number}"
             set_attention(layer.self_attention, f"{prefix}.self_attn", "q k v")
             if stack is spec.decoder:
                 set_attention(layer.attention, f"{prefix}.encoder_attn", "q", "k v")
-            set_layer_norm(layer.ffn.layer_norm, f"{prefix}.final_layer_norm")
-            set_linear(layer.ffn.linear_0, f"{prefix}.fc1")
-            set_linear(layer.ffn.linear_1, f"{prefix}.fc2")
-    set_linear(spec.encoder.conv1, "encoder.conv1")
-    set_linear(spec.encoder.conv2, "encoder.conv2")
+            tensors.fill_layer_norm(layer.ffn.layer_norm, f"{prefix}.final_layer_norm")
+            tensors.fill_linear(layer.ffn.linear_0, f"{prefix}.fc1")
+            tensors.fill_linear(layer.ffn.linear_1, f"{prefix}.fc2")
+    tensors.fill_linear(spec.encoder.conv1, "encoder.conv1")
+    tensors.fill_linear(spec.encoder.conv2, "encoder.conv2")
     spec.decoder.embeddings.weight = spec.decoder.projection.weight = tensors.read_tensor(
         "decoder.embed_tokens.weight"
     )
@@ -73,4 +57,4 @@ def convert_model(config: Mapping[str, Any], tokens: Mapping[int, str], weights:
     ]
     spec.validate()
     spec.optimize("int8")
-    spec.save(folder)
+    spec.save(str(folder))

@@ -1,6 +1,5 @@
 """Recognition of speech: the daemon's side of the process that runs Whisper. All methods block."""
 
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -77,16 +76,17 @@ def find_ffmpeg() -> str:
 class Whisper:
     """Client of the process that runs a Whisper model. The process ends when it is idle."""
 
-    def __init__(self, runner: ProgramRunner, ffmpeg: str, folder: Path) -> None:
+    def __init__(self, runner: ProgramRunner, ffmpeg: str, folder: Path, converted_models: Path) -> None:
         self._runner = runner
         self._ffmpeg = ffmpeg
         self._has_ever_transcribed = False
         self.worker = DiagnosingWorker(
             "pknd.formats.recognition.whisper",
             str(folder),
+            str(converted_models),
             seconds=_WINDOW_TIMEOUT_SECONDS,
             idle_seconds=_WORKER_IDLE_TIMEOUT_SECONDS,
-            environment={**ONE_THREAD_ENVIRONMENT, "TMPDIR": tempfile.gettempdir()},
+            environment=ONE_THREAD_ENVIRONMENT,
         )
 
     def recognise(

@@ -7,8 +7,8 @@ by their text.
 import json
 import os
 import sys
-import tempfile
 import zlib
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -18,6 +18,7 @@ import numpy as np
 
 from pkn_system import system
 from pknd.base.worker import Pipes
+from pknd.formats.hub.converted import load_converted
 from pknd.formats.hub.download import CONFIG_FILE, FAILED, TOKENIZER_FILE, WEIGHTS_FILE
 from pknd.formats.hub.tensors import Floats
 from pknd.formats.recognition.model_conversion import convert_model, load_vocabulary
@@ -72,16 +73,20 @@ class WindowTranscript(NamedTuple):
 class WhisperModel:
     """A Whisper model, converted for CTranslate2 and loaded into memory."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, converted_models: Path) -> None:
         config = json.loads((folder / CONFIG_FILE).read_bytes())
         tokens = load_vocabulary(folder / TOKENIZER_FILE)
         self._first_timestamp_id = 1 + next(
             number for number, spelling in tokens.items() if spelling == "<|notimestamps|>"
         )
-        # This takes two seconds, and leaves no second copy of the model to keep up to date.
-        with tempfile.TemporaryDirectory(prefix="pkn-whisper-") as converted:
-            convert_model(config, tokens, folder / WEIGHTS_FILE, converted)
-            self._whisper = ctranslate2.models.Whisper(converted, compute_type="auto", intra_threads=1)
+        weights = folder / WEIGHTS_FILE
+        self._whisper = load_converted(
+            converted_models / _stamp_of(weights),
+            partial(convert_model, config, tokens, weights),
+            lambda converted: ctranslate2.models.Whisper(
+                str(converted), compute_type="auto", intra_threads=1
+            ),
+        )
         self._mel_filter_bank = _mel_filters(config["num_mel_bins"])
 
     def handle_request(self, request: bytes) -> bytes:
@@ -179,10 +184,16 @@ def _mel_filters(count: int) -> Floats:
     )
 
 
-def serve(pipes: Pipes, folder: str) -> None:
+def _stamp_of(weights: Path) -> str:
+    """Name a model by its file's size and time, since hashing it would take as long as converting it."""
+    stat = weights.stat()
+    return f"{stat.st_size}-{stat.st_mtime_ns}"
+
+
+def serve(pipes: Pipes, folder: str, converted_models: str) -> None:
     system.limit_resources(os.getpid(), NICENESS, _MAX_MEMORY_BYTES)
     try:
-        model = WhisperModel(Path(folder))
+        model = WhisperModel(Path(folder), Path(converted_models))
         # Libraries load some parts at their first use, which confinement would forbid.
         np.fft.rfft(np.zeros(_FRAME_SAMPLES, np.float32))
     # The libraries raise plain exceptions.

@@ -16,8 +16,9 @@ from pknd.formats.recognition.speech import WHISPER_MODELS, Whisper, find_ffmpeg
 from pknd.formats.recognition.steps import RecognitionStep
 from pknd.items.contents.parts import make_range_reader
 from pknd.storage.config.settings import Config
+from pknd.storage.environment import Environment
+from pknd.storage.home import Home
 from pknd.storage.store.index.index import language_totals
-from pknd.storage.store.store import Store
 
 _MIN_TEXTS_PER_LANGUAGE, _MIN_LANGUAGE_LENGTH_FRACTION, _MAX_LANGUAGES = 3, 0.1, 3
 """Thresholds for choosing the OCR languages from the languages of the stored texts.
@@ -30,8 +31,9 @@ limited, because each language makes tesseract slower.
 class RecognitionEngines:
     """Runner of tesseract and Whisper in a background thread. Each engine is set up when first needed."""
 
-    def __init__(self, store: Store, config: Callable[[], Config]) -> None:
-        self._store = store
+    def __init__(self, env: Environment, config: Callable[[], Config]) -> None:
+        self._store = env.store
+        self._converted_models = Home(env.home).models / "speech"
         self._config = config
         self._thread = background_threads(1, "pkn-recognise")
         self._program_runner = ProgramRunner()
@@ -50,7 +52,10 @@ class RecognitionEngines:
         """
         if kind == SPEECH and self._whisper is None:
             self._whisper = Whisper(
-                self._program_runner, await self._in_thread(find_ffmpeg), await self._fetch_speech_model()
+                self._program_runner,
+                await self._in_thread(find_ffmpeg),
+                await self._fetch_speech_model(),
+                self._converted_models,
             )
         steps = self._recognise_blocking(kind, payload, start, stop)
         try:

@@ -95,7 +95,7 @@ class RecognitionSession:
         self._publisher = publisher
         self._contents = contents
         self._get_recognition_scope = scope
-        self.engines = RecognitionEngines(env.store, config)
+        self.engines = RecognitionEngines(env, config)
         self.obstacles = dict[str, Obstacle]()
         """For each kind of file (scan or speech), the problem that currently blocks its recognition."""
         self.current_file: tuple[str, float | None] | None = None

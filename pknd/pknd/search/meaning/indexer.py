@@ -5,8 +5,7 @@ import re
 import sqlite3
 from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import field
-
-import numpy as np
+from itertools import batched
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of, is_text
@@ -18,7 +17,7 @@ from pknd.items.contents.document_excerpts import local_excerpt
 from pknd.search.matching.reading.texts import ItemTextReader
 from pknd.search.meaning.model import Model
 from pknd.search.meaning.unchanged import PassageEmbedding, find_unchanged_passages
-from pknd.search.meaning.vectors import pack_vector, sentence_dtype
+from pknd.search.meaning.vectors import pack_offsets, pack_vector, unpack_offsets
 from pknd.search.passages.plain_text import markup_stripper
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.embeddings import PASSAGES_STAGE, QueuedDocument
@@ -102,23 +101,19 @@ class _Document:
     """The sentences that have yet to be embedded."""
     vectors: list[bytes] = field(default_factory=list)
     """The encoded vectors made so far: first the summary's, then one for each passage."""
-    sentences: bytes = b""
-    """The sentences embedded so far, encoded as rows of `sentence_dtype`."""
+    offsets: list[int] = field(default_factory=list)
+    """The offset of each passage that has a vector."""
     unchanged: dict[int, PassageEmbedding] = field(default_factory=dict)
     """Embeddings of passages that can be reused from an earlier version, by offset in the new text."""
 
-    def add_passage(self, passage: PassageEmbedding, width: int) -> None:
-        rows = [
-            (sentence.start, len(self.vectors), sign_bits)
-            for sentence, sign_bits in zip(self.remaining, passage.signs, strict=False)
-        ]
-        self.sentences += np.array(rows, sentence_dtype(width)).tobytes()
+    def add_passage(self, passage: PassageEmbedding) -> None:
+        self.offsets.append(self.remaining[0].start)
         self.vectors.append(passage.vector)
-        self.remaining = self.remaining[len(rows) :]
+        self.remaining = self.remaining[passage.sentence_count :]
 
-    def add_unchanged(self, width: int) -> None:
+    def add_unchanged(self) -> None:
         while self.remaining and (passage := self.unchanged.get(self.remaining[0].start)) is not None:
-            self.add_passage(passage, width)
+            self.add_passage(passage)
 
 
 async def embed_next_batch(store: Store, model: Model) -> None:
@@ -132,7 +127,10 @@ async def embed_next_batch(store: Store, model: Model) -> None:
             document.vectors.append(pack_vector(embedding.vector))
     while batch := [document for document in documents if document.remaining][:_PASSAGES_PER_REQUEST]:
         await _embed_passages(model, batch)
-    rows = [(document.queued, b"".join(document.vectors), document.sentences) for document in documents]
+    rows = [
+        (document.queued, b"".join(document.vectors), pack_offsets(document.offsets))
+        for document in documents
+    ]
     await store.write(lambda db: embeddings.put_vectors(db, rows))
 
 
@@ -170,7 +168,7 @@ def _reuse_vectors(db: sqlite3.Connection, store: Store, document: _Document, wi
 
     Nothing is copied if the title changed, since each passage is embedded together with the title.
     """
-    row, vectors, sentences = embeddings.former_embedding(db, document.queued.doc) or (0, b"", b"")
+    row, vectors, offsets = embeddings.former_embedding(db, document.queued.doc) or (0, b"", b"")
     old_version = get_by_rowid(db, row)
     if (
         old_version is None
@@ -193,8 +191,10 @@ def _reuse_vectors(db: sqlite3.Connection, store: Store, document: _Document, wi
             [(sentence.start, sentence.text) for sentence in version_sentences]
             for version_sentences in (old_sentences, document.remaining)
         )
-        document.unchanged = find_unchanged_passages(old_pairs, vectors, sentences, width, new_pairs)
-        document.add_unchanged(width)
+        _, *old_vectors = map(bytes, batched(vectors, width, strict=True))
+        old_starts = unpack_offsets(offsets, len(old_vectors), width)
+        document.unchanged = find_unchanged_passages(old_pairs, old_starts, old_vectors, new_pairs)
+        document.add_unchanged()
 
 
 async def _embed_passages(model: Model, documents: Sequence[_Document]) -> None:
@@ -210,6 +210,5 @@ async def _embed_passages(model: Model, documents: Sequence[_Document]) -> None:
         for document in documents
     ]
     for document, embedded in zip(documents, await model.embed(texts), strict=True):
-        signs = np.packbits(embedded.sentences > embedded.sentences.mean(axis=0), axis=1)
-        document.add_passage(PassageEmbedding(pack_vector(embedded.vector), signs), model.index.width)
-        document.add_unchanged(model.index.width)
+        document.add_passage(PassageEmbedding(pack_vector(embedded.vector), embedded.sentence_count))
+        document.add_unchanged()

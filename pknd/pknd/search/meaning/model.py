@@ -1,11 +1,9 @@
 """An embedding model in use, with its worker process, its calibration and its vector index."""
 
-import asyncio
 import hashlib
 import sqlite3
 from collections.abc import Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -14,16 +12,14 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import least_cosine
+from pkn_protocol.text.languages import may_be_english
 from pknd.base.memo import Memo
-from pknd.formats.embedding.embedder import Embedder, TextEmbedding
+from pknd.formats.embedding.clients import Embedder, TextEmbedding
 from pknd.formats.embedding.models import is_english
+from pknd.search.meaning.model_thread import ModelThread
 from pknd.search.meaning.ranking import Calibration, QueryEmbedding
 from pknd.search.meaning.vectors import Floats, VectorIndex, normalise
 
-LOAD_TIMEOUT_SECONDS = 10.0
-"""Time that a query waits for the model to load: enough for a large model on a slow disk."""
-_ANSWER_TIMEOUT_SECONDS = 3.0
-"""Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
 _REMOTE_BATCH_SIZE = 8
 _MAX_REMOTE_VECTORS = 2000
 """Maximum number of cached vectors of remote search results.
@@ -44,15 +40,12 @@ _MULTILINGUAL_TOKEN_THRESHOLD = 100_000
 class Model:
     """Embedding model in a worker process. Call `calibrate` first. Embedding may raise `ModelError`."""
 
-    def __init__(self, folder: Path, fingerprint: str) -> None:
-        self._embedder = Embedder(folder, fingerprint)
-        self._fingerprint = fingerprint
-        self.is_english = is_english(fingerprint)
-        # Requests take turns, so a question waits for one request of the indexer at most. In the shared
-        # threads, requests to a stalled process would hold up the whole daemon.
-        self._thread = ThreadPoolExecutor(1, "pkn-embed")
-        self._worker_caught_up_future: Future[None] | None = None
-        """Future that completes once the worker process has caught up after a query timed out."""
+    def __init__(self, folder: Path, converted: Path) -> None:
+        self._embedder = Embedder(folder, converted)
+        self._fingerprint = converted.name
+        self.is_english = is_english(self._fingerprint)
+        # Requests take turns, so a question waits for one request of the indexer at most.
+        self._thread = ModelThread(self._embedder)
         self._remote_vector_cache = Memo(_MAX_REMOTE_VECTORS)
         self.index: VectorIndex
         self._calibration: Calibration
@@ -68,7 +61,7 @@ class Model:
         nonsense, unrelated = np.split(
             np.array([embedding.vector for embedding in results]), [_NONSENSE_TEXT_COUNT]
         )
-        self.index = VectorIndex(self._fingerprint, nonsense.shape[1])
+        self.index = VectorIndex(self._fingerprint, nonsense.shape[1], only_english=self.is_english)
         self._calibration = Calibration(
             normalise(nonsense.mean(axis=0)),
             least_cosine(float((unrelated[1:] * unrelated[:-1]).sum(axis=1).mean())),
@@ -76,19 +69,17 @@ class Model:
         )
 
     async def embed(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
-        return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
+        return await self._thread.run(partial(self._embedder.embed, texts))
 
-    async def embed_query(self, text: str) -> QueryEmbedding:
-        """Embed a query.
+    async def embed_query(self, text: str) -> QueryEmbedding | None:
+        """Embed a query, unless the model does not know its language.
 
         Raises TimeoutError if the model is too slow, or is still busy with a request that timed out earlier.
         """
+        if self.is_english and not may_be_english(text):
+            return None
         [embedding] = await self._embed_with_timeout([["", text]])
         return QueryEmbedding(text, embedding.vector, self.index, self._calibration)
-
-    def has_far_vectors(self, records: Sequence[Record]) -> bool:
-        """Tell whether the vectors of all `records` are cached, so that the model has no work to do."""
-        return all(self._remote_vector_cache.slot(record.id).value is not None for record in records)
 
     async def embed_far_results(self, records: Sequence[Record]) -> dict[Cid, Floats]:
         """Embed the titles and excerpts of remote search results, without adding them to the index.
@@ -107,20 +98,7 @@ class Model:
         return vectors
 
     async def _embed_with_timeout(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
-        if self._worker_caught_up_future is not None and not self._worker_caught_up_future.done():
-            raise TimeoutError
-        answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
-        try:
-            await asyncio.wait([answer], timeout=_ANSWER_TIMEOUT_SECONDS)
-            if not self._embedder.is_loaded:
-                await asyncio.wait([answer], timeout=LOAD_TIMEOUT_SECONDS - _ANSWER_TIMEOUT_SECONDS)
-            if not answer.done():
-                with suppress(RuntimeError):  # the model was closed meanwhile
-                    self._worker_caught_up_future = self._thread.submit(lambda: None)
-                raise TimeoutError
-        finally:
-            answer.cancel()
-        return answer.result()
+        return await self._thread.run_for_query(partial(self._embedder.embed, texts))
 
     def embedding_of_item(self, db: sqlite3.Connection, doc: int) -> QueryEmbedding | None:
         """Make a query embedding that finds items similar to the document `doc`.
@@ -138,9 +116,7 @@ class Model:
         return None if vectors is None else QueryEmbedding(None, vectors[0], self.index, self._calibration)
 
     async def close(self) -> None:
-        """End the worker process. Requests that are still waiting fail."""
-        self._thread.shutdown(wait=False)
-        await asyncio.to_thread(self._embedder.worker.close)
+        await self._thread.close()
 
 
 def _make_nonsense_text(number: int) -> str:

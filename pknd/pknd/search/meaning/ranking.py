@@ -1,26 +1,30 @@
-"""Ranking by meaning for one query: extra hits, blended scores, and the best matching sentences."""
+"""Ranking by meaning for one query: extra hits, blended scores, and the nearest passages."""
 
 import sqlite3
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
 from statistics import fmean
 
 import numpy as np
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.meaning import (
     SURE_PLACE,
     Blend,
+    are_short,
     is_question,
     weight_of_meaning,
 )
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.weights import KEYWORD_WEIGHT, QUESTION_WEIGHT, SHORT_TEXTS_WEIGHT
 from pkn_protocol.values import value_class
 from pknd.search.matching.hits import MEANING, AnyHit
 from pknd.search.matching.reading.texts import TextLoader
 from pknd.search.matching.views.filtering import filter_documents
-from pknd.search.meaning.vectors import Floats, VectorIndex, sentence_dtype
+from pknd.search.meaning.vectors import Floats, VectorIndex, unpack_offsets
 from pknd.search.passages.item_passages import passage_at
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
@@ -30,8 +34,6 @@ from pknd.storage.store.records.lookup import AnyRecord, ItemFilter
 _MIN_FRACTION_WITH_VECTORS = 0.9
 _TIE_BREAK_FACTOR = 1.0001
 _MIN_COSINE = -1.0
-_MIN_QUESTION_WORD_FRACTION = 2 / 3
-"""Share of a question's words that a passage must contain to count as an answer to the question."""
 
 
 @value_class
@@ -58,7 +60,8 @@ class QueryEmbedding:
         self.index = index
         self.is_long = text is None or is_question(text)
         """Whether the query is a question or a whole item, rather than a few keywords."""
-        self._may_be_other_language = calibration.multilingual and text is not None and self.is_long
+        self._is_question = text is not None and self.is_long
+        self._may_be_other_language = calibration.multilingual and self._is_question
         self._min_cosine = max(calibration.min_cosine, float(vector @ calibration.nonsense_vector))
         self._score_blend: Blend | None = None
         self._indexed_query_word_fraction = 1.0
@@ -91,11 +94,18 @@ class QueryEmbedding:
         # The user's own texts may be few, or on other subjects than all these hits.
         self._new_scale = coverage, max(fmean(cosines.values()), float(self._vector @ self.index.mean()))
 
-    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[AnyHit]) -> list[float]:
-        """Combine each hit's keyword score with its score for meaning."""
+    def blend_scores(
+        self, db: sqlite3.Connection, hits: Sequence[AnyHit], is_pasted: Callable[[], bool]
+    ) -> list[float]:
+        """Combine each hit's keyword score with its score for meaning, unless the query `is_pasted`."""
         self._cache_cosines(db, [hit.version.rowid for hit in hits if hit.version.rowid])
         hits = [hit.with_score(hit.rank.text_without(MEANING)) for hit in hits]
-        is_nearest_sure = self._set_blend(hits, *self._new_scale) if self._new_scale else False
+        is_nearest_sure = False
+        if self._new_scale and self._is_question and is_pasted():
+            self._score_blend = None
+            self.score_parts = {}
+        elif self._new_scale:
+            is_nearest_sure = self._set_blend(hits, *self._new_scale)
         self._new_scale = None
         if self._score_blend is None:
             return [hit.rank.text for hit in hits]
@@ -112,8 +122,8 @@ class QueryEmbedding:
         cosines = [cosine for hit in hits if (cosine := self._cosine(hit.version)) is not None]
         if not cosines:
             return False
-        self._score_blend = Blend(
-            weight_of_meaning(coverage, is_long=self.is_long),
+        blend = Blend(
+            weight_of_meaning(QUESTION_WEIGHT if self.is_long else KEYWORD_WEIGHT, coverage),
             # Not the greatest text score, which a stranger's list of words could set.
             max(hits, key=lambda hit: hit.rank.own_score).rank.text or 1.0,
             # In a home about one subject, an item below the mean may still answer.
@@ -121,7 +131,21 @@ class QueryEmbedding:
             max(cosines),
             self._indexed_query_word_fraction,
         )
+        if self._is_question and are_short(self._list_sizes(hits, blend)):
+            blend = replace(blend, weight=weight_of_meaning(SHORT_TEXTS_WEIGHT, coverage))
+        self._score_blend = blend
         return self.is_long and coverage >= _MIN_FRACTION_WITH_VECTORS and max(cosines) >= self._min_cosine
+
+    def _list_sizes(self, hits: Sequence[AnyHit], blend: Blend) -> list[int]:
+        """List the sizes of the hits' contents, in the order that a blend gives them."""
+
+        def blended_score(hit: AnyHit) -> float:
+            return hit.rank.with_text(sum(blend.parts(hit.rank.text, self._cosine(hit.version)))).score
+
+        payloads = (
+            body_of(hit.version.record).payload for hit in sorted(hits, key=blended_score, reverse=True)
+        )
+        return [payload.size if payload else 0 for payload in payloads]
 
     def _lift_nearest(self, hits: Sequence[AnyHit], scores: list[float]) -> None:
         """Raise the score of the hit nearest in meaning to `SURE_PLACE`. Little trust can still lower it."""
@@ -156,46 +180,18 @@ class QueryEmbedding:
             else None
         )
 
-    def choose_passage(
-        self,
-        db: sqlite3.Connection,
-        version: AnyRecord,
-        query: Query,
-        keyword_passage: Passage | None,
-        text_of: TextLoader,
-        max_chars: int,
+    def quote_nearest(
+        self, db: sqlite3.Connection, version: AnyRecord, query: Query, text_of: TextLoader, max_chars: int
     ) -> Passage | None:
-        """Choose the passage to show for a hit: the one nearest in meaning, or `keyword_passage`.
-
-        `keyword_passage` is chosen if the query is short or has a quoted phrase. It is also chosen if it
-        contains most of the query's words.
-        """
-        if keyword_passage is not None:
-            marked = {keyword_passage.text[start:end].casefold() for start, end in keyword_passage.marks}
-            if (
-                query.phrases
-                or not self.is_long
-                or len(marked) >= _MIN_QUESTION_WORD_FRACTION * len(query.terms)
-            ):
-                return keyword_passage
-        start = self._offset_of_best_sentence(db, version.rowid) if version.rowid else None
-        if start is None or (text := text_of(db, version)).is_missing:
-            return keyword_passage
-        return passage_at(db, version, text, start, query, keyword_passage, max_chars)
-
-    def _offset_of_best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
-        """Find the sentence of a document that is nearest in meaning to the query.
-
-        Only the passage nearest in meaning is searched. Return the sentence's offset in the text.
-        """
-        vectors = self.index.load_vectors(db, [doc]).get(doc)
-        width = self.index.width
-        if vectors is None or len(vectors) < 2:
+        """Quote the passage that is nearest in meaning, for a text without a word of the query."""
+        doc = version.rowid
+        if not doc:
             return None
-        rows = np.frombuffer(embeddings.sentences_of(db, doc), sentence_dtype(width))
-        rows = rows[rows["vector"] == 1 + np.argmax(vectors[1:] @ self._vector)]
-        best = np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)
-        return int(rows["start"][best])
+        vectors = self.index.load_vectors(db, [doc]).get(doc)
+        if vectors is None or len(vectors) < 2 or (text := text_of(db, version)).is_missing:
+            return None
+        offsets = unpack_offsets(embeddings.passages_of(db, doc), len(vectors) - 1, self.index.width)
+        return passage_at(db, version, text, offsets[np.argmax(vectors[1:] @ self._vector)], query, max_chars)
 
     def _cosine(self, version: AnyRecord) -> float | None:
         remote_cosine = self._remote_cosines.get(version.record.id)

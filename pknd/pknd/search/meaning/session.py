@@ -1,22 +1,17 @@
-"""Life cycle of the embedding model: download, check, embedding of texts, and retries after a failure.
-
-The setting `meaning` says which model to use.
-"""
+"""Life cycle of a model: its download, its use by queries, and retries after a failure."""
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
-from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
+from pknd.base.libraries.catalogue import explain_absent_ctranslate2
 from pknd.base.wakeup import Wakeup
-from pknd.formats.embedding.models import PUBLISHED_MODELS, fingerprint
-from pknd.formats.hub.download import ModelDownload, ModelError
-from pknd.search.meaning.indexer import embed_next_batch
-from pknd.search.meaning.model import LOAD_TIMEOUT_SECONDS, Model
-from pknd.search.meaning.ranking import QueryEmbedding
-from pknd.storage.store.changes import Topic
+from pknd.formats.embedding.models import fingerprint
+from pknd.formats.hub.download import ModelDownload, ModelError, PublishedModel
+from pknd.search.meaning.model_thread import LOAD_TIMEOUT_SECONDS
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.store import Store
 
@@ -25,31 +20,34 @@ _MIN_BACKOFF_SECONDS, _MAX_BACKOFF_SECONDS = 10.0, 24 * 3600.0
 
 The delay grows fourfold with each failure, since each try may download the whole model.
 """
-_DISK_CHECK_SECONDS = 60.0
-DISK_FULL_MESSAGE = "max_disk or the disk is full, so new texts are found by their words only"
 
 
-class ModelSession:
-    """Runner of one embedding model. `model` is set while queries can use it.
+class ModelSession[Model](ABC):
+    """Runner of one model. `model` is set while queries can use it.
 
-    `problem` says why the model is unavailable, or why embedding is paused.
+    `problem` says why the model is unavailable, or why its work is paused.
     """
 
     def __init__(
-        self, setting: str, store: Store, proxy: Callable[[], str], has_room: Callable[[], Awaitable[bool]]
+        self, source: PublishedModel | Path, converted_models: Path, store: Store, proxy: Callable[[], str]
     ) -> None:
-        self.setting = setting
+        self._source = source
+        self._converted_models = converted_models
         self._store = store
         self._proxy = proxy
-        self._has_room = has_room
-        self._work_wakeup = store.changes.wakeup(Topic.UNEMBEDDED)
+        self._work_wakeup = Wakeup()
         self._retry_wakeup = Wakeup()
         self._backoff_seconds = _MIN_BACKOFF_SECONDS
         self._failure: ModelError | None = None
-        self._load_finished = asyncio.Event()
+        self.load_finished = asyncio.Event()
+        """Set once the first attempt has ended, in whatever way."""
         self.model: Model | None = None
         self.download: ModelDownload | None = None
         self.problem: str | None = None
+
+    @property
+    def downloaded_bytes(self) -> int:
+        return 0 if self.download is None else self.download.received_bytes
 
     def try_again(self) -> None:
         if self.problem is not None:
@@ -57,31 +55,46 @@ class ModelSession:
             (self._retry_wakeup if self.model is None else self._work_wakeup).set()
 
     async def run(self) -> None:
+        await self._wait_for_turn()
         while True:
             try:
-                await self._run_model(await self._fetch_model_folder())
+                folder = await self._fetch_model_folder()
+                await self._run_model(folder, self._converted_models / await _read_fingerprint(folder))
             except ModelError as error:
                 self.problem = str(error)
-                self._load_finished.set()
                 log.event("meaning.failed", LogLevel.WARNING, error=self.problem)
+            self.load_finished.set()
             await self._retry_wakeup.wait(self._backoff_seconds)
             self._backoff_seconds = min(4 * self._backoff_seconds, _MAX_BACKOFF_SECONDS)
 
-    async def embed_query(self, text: str) -> QueryEmbedding | str:
-        """Embed a query, or return a message that says why that is not possible."""
-        return await self.with_model(lambda model: model.embed_query(text))
+    @abstractmethod
+    async def _wait_for_turn(self) -> None:
+        """Wait until the model may be fetched."""
+
+    @abstractmethod
+    async def _run_model(self, folder: Path, converted: Path) -> None:
+        """Check the model, pass it to `_offer_to_queries`, and keep it until it raises `ModelError`."""
+
+    def _offer_to_queries(self, model: Model) -> None:
+        self.model = model
+        self.problem = None
+        self._failure = None
+        self.load_finished.set()
+
+    def _forget_failures(self) -> None:
+        self._backoff_seconds = _MIN_BACKOFF_SECONDS
 
     async def with_model[T](self, work: Callable[[Model], Awaitable[T]]) -> T | str:
         """Call `work` with the model and return its result, or a message that says why that failed."""
         try:
             if await self._is_reloading():
                 async with asyncio.timeout(LOAD_TIMEOUT_SECONDS):
-                    await self._load_finished.wait()
+                    await self.load_finished.wait()
             if self.model is None:
                 return self.problem or "the model is not ready yet"
             return await work(self.model)
         except TimeoutError:
-            self._load_finished.set()
+            self.load_finished.set()
             return "the model did not answer in time"
         except ModelError as error:
             self._failure = error
@@ -93,51 +106,25 @@ class ModelSession:
 
         Such a model will be ready soon.
         """
-        if self._load_finished.is_set() or (self.download is not None and self.download.received_bytes):
+        if self.load_finished.is_set() or self.downloaded_bytes:
             return False
         return await self._store.read(embeddings.model_fingerprint) is not None
 
     async def _fetch_model_folder(self) -> Path:
-        if self.setting not in PUBLISHED_MODELS:
-            return Path(self.setting)
+        if reason := await asyncio.to_thread(explain_absent_ctranslate2):
+            raise ModelError(reason)
+        if isinstance(self._source, Path):
+            return self._source
         self.download = download = ModelDownload(self._proxy())
         try:
-            return await asyncio.to_thread(download.fetch_model, PUBLISHED_MODELS[self.setting])
+            return await asyncio.to_thread(download.fetch_model, self._source)
         finally:
             self.download = None
             await asyncio.to_thread(download.worker.close)
 
-    async def _run_model(self, folder: Path) -> None:
-        try:
-            model = Model(folder, await asyncio.to_thread(fingerprint, folder))
-        except OSError as error:
-            raise ModelError(f"the model in {folder} cannot be read: {error.strerror}") from error
-        try:
-            await model.calibrate()
-            # Only a model that works replaces the vectors of another.
-            choose_model = partial(embeddings.choose_model, fingerprint=model.index.fingerprint)
-            await self._store.write(choose_model, large=True)
-            self.model = model
-            self.problem = None
-            self._failure = None
-            self._load_finished.set()
-            await self._run_embedding_loop(model)
-        finally:
-            self.model = None
-            await model.close()
 
-    async def _run_embedding_loop(self, model: Model) -> None:
-        while self._failure is None:
-            await asyncio.to_thread(self._store.read_blocking, model.index.refresh)
-            if not await self._store.read(embeddings.has_queued):
-                self.problem = None
-                self._backoff_seconds = _MIN_BACKOFF_SECONDS
-                self._store.changes.notify(Topic.EMBEDDED)
-                await self._work_wakeup.wait()
-            elif await self._has_room():
-                self.problem = None
-                await embed_next_batch(self._store, model)
-            else:
-                self.problem = DISK_FULL_MESSAGE
-                await self._work_wakeup.wait(_DISK_CHECK_SECONDS, debounce=1)
-        raise self._failure
+async def _read_fingerprint(folder: Path) -> str:
+    try:
+        return await asyncio.to_thread(fingerprint, folder)
+    except OSError as error:
+        raise ModelError(f"the model in {folder} cannot be read: {error.strerror}") from error

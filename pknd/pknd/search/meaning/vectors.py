@@ -6,8 +6,7 @@ selects candidates by the sign bits, and then computes their cosine similarities
 
 import sqlite3
 import threading
-from collections.abc import Collection, Iterator
-from typing import Any
+from collections.abc import Collection, Iterator, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
@@ -42,13 +41,19 @@ def normalise(vectors: Floats) -> Floats:
     return scaled
 
 
-def sentence_dtype(width: int) -> np.dtype[Any]:
-    """Return the NumPy dtype in which the embedding of a sentence is stored.
+def pack_offsets(offsets: Sequence[int]) -> bytes:
+    """Encode the offsets in a text at which its embedded passages begin."""
+    return np.array(offsets, "<u4").tobytes()
 
-    The fields are the sentence's offset, the number of its passage, and a coarse vector of `width` bits. A
-    bit is set if the sentence's embedding in that dimension exceeds the mean over the passage's sentences.
-    """
-    return np.dtype([("start", "<u4"), ("vector", "<u2"), ("signs", "u1", (-(-width // 8),))])
+
+def unpack_offsets(data: bytes, passage_count: int, width: int) -> list[int]:
+    """Decode the offsets of a text's passages, whose vectors have `width` dimensions."""
+    if len(data) == 4 * passage_count:
+        return [*np.frombuffer(data, "<u4").tolist()]
+    # Releases up to 0.15 stored each sentence's offset, the number of its passage, and a coarse vector.
+    sentences = np.frombuffer(data, [("start", "<u4"), ("passage", "<u2"), ("", "u1", -(-width // 8))])
+    _, first_sentences = np.unique(sentences["passage"], return_index=True)
+    return [*sentences["start"][first_sentences].tolist()]
 
 
 def _pack_sign_bits(vectors: Floats) -> NDArray[np.uint64]:
@@ -58,9 +63,13 @@ def _pack_sign_bits(vectors: Floats) -> NDArray[np.uint64]:
 
 
 class VectorIndex:
-    """Nearest-neighbour index over the vectors of one model. Any database reader thread may use it."""
+    """Nearest-neighbour index over the vectors of one model. Any database reader thread may use it.
 
-    def __init__(self, fingerprint: str, width: int) -> None:
+    With `only_english`, texts in other languages have no vectors, since theirs would show only their script.
+    """
+
+    def __init__(self, fingerprint: str, width: int, *, only_english: bool) -> None:
+        self.only_english = only_english
         self.fingerprint = fingerprint
         self.width = width
         self._lock = threading.Lock()
@@ -78,7 +87,9 @@ class VectorIndex:
 
         A document's first vector is that of its summary. One vector for each passage follows.
         """
-        stored = embeddings.vectors_of(db, docs) if self._is_current(db) else {}
+        if not self._is_current(db):
+            return {}
+        stored = embeddings.vectors_of(db, docs, only_english=self.only_english)
         vectors = self._unpack_vectors(stored.values())
         by_doc = {}
         start = 0
@@ -93,7 +104,7 @@ class VectorIndex:
     def restricted_to(self, db: sqlite3.Connection, visible: IndexReader) -> VectorIndex:
         """Return a snapshot with only the documents of a view. Its mean is that of a sample of them."""
         self.refresh(db)
-        part = VectorIndex(self.fingerprint, self.width)
+        part = VectorIndex(self.fingerprint, self.width, only_english=self.only_english)
         part._is_snapshot = True
         with self._lock:
             is_kept = np.isin(self._docs, visible.filter_documents(self._docs))
@@ -137,7 +148,9 @@ class VectorIndex:
                 self._clear()
             docs = [self._docs]
             sign_bit_arrays = [self._signs]
-            while rows := embeddings.vectors_after(db, self._last_seq, _READ_BATCH_SIZE):
+            while rows := embeddings.vectors_after(
+                db, self._last_seq, _READ_BATCH_SIZE, only_english=self.only_english
+            ):
                 seqs, numbers, blobs = zip(*rows, strict=True)
                 vectors = self._unpack_vectors(blobs)
                 docs.append(np.array(numbers, np.uint32).repeat([len(blob) // self.width for blob in blobs]))

@@ -63,11 +63,9 @@ class HitQuoter:
             for version, max_further in batch:
                 cid = version.record.id
                 passage = passages[cid]
-                if embedding := self._scoring.embedding:
+                if passage is None and (embedding := self._scoring.embedding):
                     max_chars = selector.max_chars(is_strong=max_further > 0)
-                    passage = embedding.choose_passage(
-                        db, version, selector.query, passage, self._text_of, max_chars
-                    )
+                    passage = embedding.quote_nearest(db, version, selector.query, self._text_of, max_chars)
                 self._passages[cid] = passage
                 if max_further:
                     self._ids_with_further.add(cid)

@@ -13,7 +13,6 @@ from typing import NamedTuple
 import numpy as np
 
 from pkn_protocol.caches import word_cache
-from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.believed import analysed_as
@@ -284,28 +283,20 @@ def _index_saved_page(
 
 
 def passage_at(
-    db: sqlite3.Connection,
-    version: AnyRecord,
-    text: LoadedText,
-    offset: int,
-    query: Query,
-    other: Passage | None,
-    max_chars: int,
+    db: sqlite3.Connection, version: AnyRecord, text: LoadedText, offset: int, query: Query, max_chars: int
 ) -> Passage | None:
-    """Quote the sentence at an `offset` after the title. The passages of `other` follow, if they differ."""
+    """Quote the sentence at an `offset` after the title."""
     source = Source(text.content, body_of(version.record))
     title_end = len(source.text) - len(without_title_heading(source.text, source.item.title))
     start = title_end + offset
     passage = first_passage(TextPart(source, start, start + PASSAGE_CHARS, title_end, (), max_chars), query)
     if passage is None:
-        return other
+        return None
     passage = replace(passage, start=start)
     index = passages_of(db, version, with_words=False)
     if index and is_indexed_text(text, starts := index.unpack()):
         passage = with_section(passage, source, starts, int(starts.chars.searchsorted(start, "right")) - 1)
-    others = (replace(other, further=()), *other.further) if other else ()
-    further = [more for more in others if matching_sentences(more).isdisjoint(matching_sentences(passage))]
-    return replace(passage, further=tuple(further[:MAX_FURTHER_PASSAGES]))
+    return passage
 
 
 @dataclass(slots=True)

@@ -65,12 +65,14 @@ class PeerHitMerger:
         self._withheld = withheld
 
     async def merge_hits(
-        self, state: QueryState, hits: Sequence[PeerHit], peer: AuthorId
+        self, state: QueryState, hits: Sequence[PeerHit], peer: AuthorId, *, is_forwarded: bool = False
     ) -> dict[Cid, float]:
         """Score a peer's hits and add those that may be shown to the results `state`. Return scores by id."""
         view = self._people.view
         now = self._env.now()
         hits = [_strip_untrusted_claims(hit, state, is_known=peer in view.neighbours) for hit in hits]
+        if peer in view.neighbours and not is_forwarded:
+            state.vouched_passages.update((hit.record.id, hit.passage.text) for hit in hits if hit.passage)
         hits_to_rank = [hit for hit in hits if _needs_ranking(hit, state, view)]
 
         def rank_hits(db: sqlite3.Connection) -> tuple[dict[Cid, AnyHit], list[AnyHit]]:

@@ -8,14 +8,15 @@ from typing import Any, NamedTuple
 
 from pkn_protocol.control.query import MAX_VARIANTS, FoundComment, Hit, QueryRequest, Suggestion, Variant
 from pkn_protocol.mails import MAIL_FIELD, sender_of
-from pkn_protocol.records.ids import Cid, DeviceId
+from pkn_protocol.records.ids import Cid, DeviceId, cid_text
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.search.meaning import is_question
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.reranking import RERANKED_HITS
 from pkn_protocol.search.strong_hits import MAX_STRONG_HITS, are_strong
 from pkn_protocol.search.variants import Ranked, VariantGroup
-from pkn_protocol.search.weak_hits import find_weak_places, with_weak_marks
+from pkn_protocol.search.weak_hits import count_unfolded, with_weak_marks
 from pkn_protocol.values import value_class
 from pknd.items.reading.item_location import parent_note
 from pknd.items.reading.summaries import SourceDevices, summaries_of, summary_fields, supplier_name
@@ -52,6 +53,11 @@ class DisplayedResults:
     corrections: tuple[Suggestion, ...]
     has_good_hit: bool
     view: PeopleView
+    is_pasted: bool = False
+    """For the reranker: whether the query was copied from one of its hits."""
+    hearsay: Collection[str] = ()
+    """For the reranker: the ids of the hits whose passages only an unknown computer claims."""
+    is_reranked: bool = False
 
 
 class _Parts(NamedTuple):
@@ -90,19 +96,24 @@ class Presenter:
         hits = self._build_changed_hits(
             db, dict(zip(ids, arrangement.groups, strict=True)), arrangement.dated_count
         )
-        hits = self._mark_contents_pages(db, dict(zip(ids, hits, strict=True)))
         if self.request.explain:
             hits = tuple(
                 replace(hit, moves=arrangement.moves.get(cid, {})) for cid, hit in zip(ids, hits, strict=True)
             )
+        hits = self._mark_contents_pages(db, dict(zip(ids, hits, strict=True)))
         corrections = self.state.list_corrections(ids)
         suggestions = self.state.remaining_suggestions(corrections)
         if self.state.newest_first:
-            # Only its passage has shown that a page is a table of contents.
-            hits = tuple(sorted(hits, key=lambda hit: hit.only_links))
             ids.sort(key=lambda cid: -self.state.ranks[cid].score)
         has_good_hit = any(self.state.is_good(db, cid) for cid in ids[:_JUDGED_HITS])
-        return DisplayedResults(hits, suggestions, corrections, has_good_hit, self.view)
+        results = DisplayedResults(hits, suggestions, corrections, has_good_hit, self.view)
+        if not self.state.question:
+            return results
+        return replace(
+            results,
+            is_pasted=self.state.scoring.exact.is_pasted(db, self.state.hits_by_id().values()),
+            hearsay={cid_text(cid) for cid in ids if self.state.is_hearsay(db, cid)},
+        )
 
     def build_further(self, db: sqlite3.Connection, further: Sequence[FurtherHit]) -> tuple[Hit, ...]:
         """Build those further hits of an earlier search that the state has, in their order."""
@@ -141,11 +152,9 @@ class Presenter:
             return groups
         all_ids = list(groups)
         scores = [self.state.ranks[cid].score for cid in all_ids]
-        weak_places = find_weak_places(scores, lambda place: self._is_incomplete(db, all_ids[place]))
-        weak_ids = [all_ids[place] for place in sorted(weak_places)]
-        other_ids = [cid for cid in groups if cid not in weak_ids]
-        quoted_ids = []
-        for ids, are_weak in (other_ids, False), (weak_ids, True):
+        count = count_unfolded(scores, lambda place: self._is_incomplete(db, all_ids[place]))
+        quoted_ids = all_ids[:RERANKED_HITS] if self.state.question else []
+        for ids, are_weak in (all_ids[:count], False), (all_ids[count:], True):
             cannot_wait = [not self._can_wait(db, groups[cid]) for cid in ids]
             quoted_ids += ids[: count_shown_at_once(cannot_wait, are_weak=are_weak)]
         return quoted_ids
@@ -214,7 +223,7 @@ class Presenter:
         for cid in reversed(hits):
             if is_contents_page(db, self.state, cid, hits):
                 hits[cid] = replace(hits[cid], only_links=True, weak=True)
-        return tuple(hits.values())
+        return with_weak_marks(list(hits.values()))
 
     def _build_hit(self, db: sqlite3.Connection, cid: Cid, parts: _Parts, places: Mapping[Cid, Place]) -> Hit:
         state = self.state

@@ -535,8 +535,8 @@ SETTINGS: dict[str, SettingRule] = {
         OFF,
         "off, english, multilingual, or the full path of a folder with a model",
         'meaning = "english"',
-        "Model for search by meaning, which runs on this computer. The daemon downloads english (91 MB) or "
-        "multilingual (480 MB) from Hugging Face.",
+        "Model for search by meaning, which runs on this computer together with a reranker for questions. "
+        "The daemon downloads english (183 MB) or multilingual (571 MB) from Hugging Face.",
     ),
     "recognise": SettingRule(
         _choice_parser(recognition.OFF, recognition.MINE, recognition.TEAM),

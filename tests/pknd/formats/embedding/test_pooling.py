@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from pknd.formats.embedding.embedder import Embedder
+from pknd.formats.embedding.clients import Embedder
 from pknd.formats.embedding.models import POOLING_CONFIG, fingerprint
 from pknd.formats.hub.download import CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE, ModelError
 from tests.support.models import english_model
@@ -20,7 +20,7 @@ def test_both_spellings_give_one_vector_and_an_unknown_mode_is_refused(tmp_path)
 
     def vector(**stated):
         (tmp_path / POOLING_CONFIG).write_text(json.dumps(stated))
-        embedder = Embedder(tmp_path, fingerprint(tmp_path))
+        embedder = Embedder(tmp_path, tmp_path / "converted" / fingerprint(tmp_path))
         with closing(embedder.worker):
             return embedder.embed([["Leave", "Ask two weeks ahead."]])[0].vector
 

@@ -75,7 +75,7 @@ class SearchPage:
 
     @property
     def status_links(self) -> dict[str, StepLink]:
-        """The links after the status, by their ids. The page's script follows `asking` and `ordering`."""
+        """The links after the status, by their ids. The page's script follows `asking`."""
         if self.pending_names:
             names = join_with_and(list(self.pending_names))
             if len(self.pending_names) > _MAX_NAMED_RECIPIENTS:
@@ -84,8 +84,6 @@ class SearchPage:
         links = {}
         if self.result and (self.result.silent or self.result.silent_behind):
             links["waiting"] = StepLink("Wait longer", self._waiting_address(str(self.longer_wait_s)))
-        if self.result and self.result.ordering:
-            links["ordering"] = StepLink("Ordering by meaning …", str(self.url.update_query(order="meaning")))
         return links
 
     @property
@@ -216,4 +214,4 @@ class SearchPage:
         ]
 
     def _waiting_address(self, wait: str) -> str:
-        return str(self.url.without_query_params("order").update_query(wait=wait))
+        return str(self.url.update_query(wait=wait))

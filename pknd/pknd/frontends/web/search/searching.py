@@ -90,7 +90,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             context.render(request, "pasted_link.html", address=address) if is_live else redirect_to(address)
         )
     is_browser = IN_PLACE_HEADER in request.headers or "text/html" in request.headers.get("Accept", "")
-    is_for_script = not is_browser and ("wait" in request.query or "order" in request.query)
+    is_for_script = not is_browser and "wait" in request.query
     known_people = await context.known_people(max_age_ms=_PEOPLE_CACHE_MS if is_live or is_for_script else 0)
     result = None
     listing = None
@@ -106,7 +106,8 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     wait_ms = min(1000 * query_number(request.query, "wait"), MAX_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
     asks_peers_later = bool(peer_names) and is_browser and "wait" not in request.query
-    stage = Stage.LOCAL if asks_peers_later else _choose_stage(request, is_browser=is_browser)
+    last_stage = Stage.PEERS if is_browser or "wait" in request.query else Stage.WHOLE
+    stage = Stage.LOCAL if asks_peers_later else last_stage
     if params.words:
         wants_all = is_live or stage is Stage.WHOLE
         request_type = ScreenRequest if params.can_quote_later and not wants_all else QueryRequest
@@ -260,16 +261,6 @@ async def _remove_saved_search(request: web.Request) -> web.StreamResponse:
     return redirect_to("/watched")
 
 
-def _choose_stage(request: web.Request, *, is_browser: bool) -> Stage:
-    """Choose when to rerank the hits by meaning (semantic similarity).
-
-    A browser first gets the hits ranked by their words. Its script then asks for the ranking by meaning.
-    """
-    if "order" in request.query:
-        return Stage.MEANING
-    return Stage.PEERS if is_browser or "wait" in request.query else Stage.WHOLE
-
-
 async def _search_with_prefix(
     context: WebContext, run_query: _SearchFunction, query_request: QueryRequest, *, typed: str, is_live: bool
 ) -> QueryResult:
@@ -298,7 +289,6 @@ async def _search_with_prefix(
                 corrected=(),
                 did_you_mean=prefix_result.did_you_mean,
                 hint=prefix_result.hint,
-                ordering=False,
             )
     return result
 
@@ -314,7 +304,7 @@ async def _search_text_kinds(search: _SearchFunction, query_request: QueryReques
         hits = list(newest_first(hits))
     hits = hits[: query_request.limit]
     return replace(
-        best_result, asked=asked_peers, hits=tuple(hits), ordering=any(result.ordering for result in results)
+        best_result, asked=asked_peers, hits=tuple(hits), good=any(result.good for result in results)
     )
 
 

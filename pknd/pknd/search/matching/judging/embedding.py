@@ -1,7 +1,7 @@
 """Interface through which matching uses search by meaning, which is optional and builds on matching."""
 
 import sqlite3
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Protocol
 
 from pkn_protocol.search.passages import Passage
@@ -25,8 +25,10 @@ class Embedding(Protocol):
     ) -> dict[int, float]:
         """Return the documents nearest in meaning that qualify as hits, each with its keyword score."""
 
-    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[AnyHit]) -> list[float]:
-        """Combine each hit's keyword score with its score for meaning."""
+    def blend_scores(
+        self, db: sqlite3.Connection, hits: Sequence[AnyHit], is_pasted: Callable[[], bool]
+    ) -> list[float]:
+        """Combine each hit's keyword score with its score for meaning, unless the query `is_pasted`."""
 
     def restrict(self, db: sqlite3.Connection, visible: IndexReader) -> None:
         """Behave from now on as if only the documents of a view had vectors."""
@@ -34,13 +36,7 @@ class Embedding(Protocol):
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
         """Return the query's cosine similarity to the nearest documents, and to `docs` with vectors."""
 
-    def choose_passage(
-        self,
-        db: sqlite3.Connection,
-        version: AnyRecord,
-        query: Query,
-        keyword_passage: Passage | None,
-        text_of: TextLoader,
-        max_chars: int,
+    def quote_nearest(
+        self, db: sqlite3.Connection, version: AnyRecord, query: Query, text_of: TextLoader, max_chars: int
     ) -> Passage | None:
-        """Choose the passage to show for a hit: the one nearest in meaning, or `keyword_passage`."""
+        """Quote the passage that is nearest in meaning, for a text without a word of the query."""

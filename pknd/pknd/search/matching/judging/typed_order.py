@@ -5,10 +5,13 @@ The index of stems cannot tell, since it has neither stop words nor word order, 
 """
 
 import sqlite3
+from collections.abc import Iterable
+from heapq import nlargest
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.names import naming_terms
+from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import fold_words
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import Statistics
@@ -16,6 +19,7 @@ from pkn_protocol.search.weights import IN_TEXT_BOOST, IN_TITLE_BOOST, WHOLE_TIT
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.forms import AMBIGUOUS_WORDS
 from pkn_protocol.text.word_hashes import HASH_BYTES, word_hashes
+from pknd.search.matching.hits import MEANING, AnyHit
 from pknd.search.matching.reading.exact_matches import (
     ExactPattern,
     as_typed_pattern,
@@ -24,6 +28,8 @@ from pknd.search.matching.reading.exact_matches import (
 from pknd.search.matching.reading.texts import TextLoader, no_text
 from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import AnyRecord
+
+_HITS_THAT_SHOW_PASTING = 10
 
 
 class ExactCheck:
@@ -36,11 +42,14 @@ class ExactCheck:
         self.has_only_stop_words = all(map(stop_languages, query.words))
         self.has_dashes = bool(query.excluded) or " -" in f" {query.text}"
         self._order_matters = len(self.pattern.hashes) > HASH_BYTES or self.has_dashes
-        self.counts_texts = self._order_matters and query.phrases != (query.words,)
+        self._is_all_quoted = query.phrases == (query.words,)
+        self.counts_texts = self._order_matters and not self._is_all_quoted
         """Whether the order earns a text a boost. All hits of a quoted query have it."""
         self._are_hashes_enough = not self.has_dashes and all(
             word.isalnum() and word not in AMBIGUOUS_WORDS for word in query.words
         )
+        self.peer_passages: dict[Cid, Passage] = {}
+        """The passages that peers have sent, which alone may show the order in a text that is not here."""
         self._multiples: dict[Cid, float] = {}
         self._patterns_found: dict[tuple[Cid, tuple[str, ...]], bool] = {}
 
@@ -50,6 +59,19 @@ class ExactCheck:
         if cid not in self._multiples:
             self._multiples[cid] = self._judge_order(db, version) if self.pattern.hashes else 0.0
         return self._multiples[cid] * self._query_weight
+
+    def is_pasted(self, db: sqlite3.Connection, hits: Iterable[AnyHit]) -> bool:
+        """Tell whether one of the best hits by words has the query's words in a row."""
+        best_hits = nlargest(
+            _HITS_THAT_SHOW_PASTING,
+            hits,
+            lambda hit: hit.rank.with_text(hit.rank.text_without(MEANING)).score,
+        )
+        return self._is_all_quoted or any(self._has_typed_order(db, hit.version) for hit in best_hits)
+
+    def _has_typed_order(self, db: sqlite3.Connection, version: AnyRecord) -> bool:
+        passage = self.peer_passages.get(version.record.id)
+        return bool(self.order_boost(db, version) or (passage and self.pattern.occurs_in(passage.text)))
 
     def has_code(self, db: sqlite3.Connection, version: AnyRecord, code: ExactPattern) -> bool:
         key = version.record.id, code.words

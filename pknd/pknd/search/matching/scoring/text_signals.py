@@ -242,4 +242,8 @@ def score_codes(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Scores:
 def score_meaning(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Scores:
     """A text that is near the query by the user's sentence model gains, and any other loses."""
     embedding = snapshot.scoring.embedding
-    return None if embedding is None else embedding.blend_scores(snapshot.db, hits)
+    if embedding is None:
+        return None
+    return embedding.blend_scores(
+        snapshot.db, hits, lambda: snapshot.scoring.exact.is_pasted(snapshot.db, hits)
+    )

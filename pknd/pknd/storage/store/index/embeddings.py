@@ -16,6 +16,7 @@ from pknd.storage.store.rows import select_in
 
 SUMMARY_STAGE, PASSAGES_STAGE = 0, 1
 """The two stages of embedding a document: first its summary, then the passages of its full text."""
+_IS_ENGLISH_SQL = "(SELECT lang = 'en' FROM document WHERE document.doc = embedding.doc)"
 _ITEM_OF_DOC = "(SELECT item FROM record WHERE rowid = ?1)"
 _SELECT_QUEUED_DOCS_SQL = (
     "SELECT doc, stage, record.id, doc IN (SELECT doc FROM whole_document)"
@@ -52,13 +53,14 @@ def choose_model(db: sqlite3.Connection, fingerprint: str | None) -> None:
 
 
 def count_queued(db: sqlite3.Connection) -> int:
-    """Count the documents that still need embedding.
+    """Count the documents that still need embedding. Two that lack only their passages count as one.
 
     These are the queued documents, plus the documents that will be queued once the index has read their text.
     """
     [count] = db.execute(
-        "SELECT (SELECT count(*) FROM unembedded_document) + count(*) FROM unread_document"
-        " WHERE doc NOT IN (SELECT doc FROM unembedded_document)"
+        "SELECT (SELECT (2 * count(*) - total(stage = ?) + 1) / 2 FROM unembedded_document) + count(*)"
+        " FROM unread_document WHERE doc NOT IN (SELECT doc FROM unembedded_document)",
+        (PASSAGES_STAGE,),
     ).fetchone()
     return int(count)
 
@@ -76,18 +78,16 @@ def next_queued(db: sqlite3.Connection, limit: int) -> list[QueuedDocument]:
 
 
 def put_vectors(db: sqlite3.Connection, embedded: Iterable[tuple[QueuedDocument, bytes, bytes]]) -> None:
-    """Store the result of embedding, given as (document, vectors, sentences) for each document.
+    """Store the result of embedding, given as (document, vectors, offsets of passages) for each document.
 
     Each document moves to its next stage, or leaves the queue. A document that has changed meanwhile is
     skipped.
     """
-    for queued, vectors, sentences in embedded:
+    for queued, vectors, passages in embedded:
         row = db.execute(f"{_SELECT_QUEUED_DOCS_SQL} WHERE doc = ?", (queued.doc,)).fetchone()
         if row is None or QueuedDocument(*row) != queued:
             continue
-        db.execute(
-            "INSERT OR REPLACE INTO embedding VALUES (NULL, ?, ?, ?)", (queued.doc, vectors, sentences)
-        )
+        db.execute("INSERT OR REPLACE INTO embedding VALUES (NULL, ?, ?, ?)", (queued.doc, vectors, passages))
         if queued.stage == SUMMARY_STAGE and queued.has_full_text:
             db.execute("UPDATE unembedded_document SET stage = ? WHERE doc = ?", (PASSAGES_STAGE, queued.doc))
         else:
@@ -99,25 +99,28 @@ def put_vectors(db: sqlite3.Connection, embedded: Iterable[tuple[QueuedDocument,
 def former_embedding(db: sqlite3.Connection, doc: int) -> tuple[int, bytes, bytes] | None:
     """Find the embedding of another version of the item that `doc` belongs to.
 
-    Return (rowid of that version, vectors, sentences), or None if there is no such embedding.
+    Return (rowid of that version, vectors, offsets of passages), or None if there is no such embedding.
     """
     row: tuple[int, bytes, bytes] | None = db.execute(
-        f"SELECT record, vectors, sentences FROM former_embedding WHERE item = {_ITEM_OF_DOC}"  # noqa: S608
-        " UNION ALL SELECT doc, vectors, sentences FROM record CROSS JOIN embedding ON doc = record.rowid"
-        f" WHERE item = {_ITEM_OF_DOC} AND head AND length(sentences)",
+        f"SELECT record, vectors, passages FROM former_embedding WHERE item = {_ITEM_OF_DOC}"  # noqa: S608
+        " UNION ALL SELECT doc, vectors, passages FROM record CROSS JOIN embedding ON doc = record.rowid"
+        f" WHERE item = {_ITEM_OF_DOC} AND head AND length(passages)",
         (doc,),
     ).fetchone()
     return row
 
 
-def vectors_of(db: sqlite3.Connection, docs: Collection[int]) -> dict[int, bytes]:
-    rows = select_in(db, "SELECT doc, vectors FROM embedding WHERE doc IN", list(docs))
+def vectors_of(
+    db: sqlite3.Connection, docs: Collection[int], *, only_english: bool = False
+) -> dict[int, bytes]:
+    condition = f"{_IS_ENGLISH_SQL} AND" if only_english else ""
+    rows = select_in(db, f"SELECT doc, vectors FROM embedding WHERE {condition} doc IN", list(docs))  # noqa: S608
     return dict(cast("Iterable[tuple[int, bytes]]", rows))
 
 
-def sentences_of(db: sqlite3.Connection, doc: int) -> bytes:
-    """Return the encoded data of a document's embedded sentences, or empty bytes."""
-    row = db.execute("SELECT sentences FROM embedding WHERE doc = ?", (doc,)).fetchone()
+def passages_of(db: sqlite3.Connection, doc: int) -> bytes:
+    """Return the encoded offsets of a document's embedded passages, or empty bytes."""
+    row = db.execute("SELECT passages FROM embedding WHERE doc = ?", (doc,)).fetchone()
     return b"" if row is None else bytes(row[0])
 
 
@@ -126,7 +129,13 @@ def last_embedding_seq(db: sqlite3.Connection) -> int:
     return int(db.execute("SELECT coalesce(max(seq), 0) FROM embedding").fetchone()[0])
 
 
-def vectors_after(db: sqlite3.Connection, seq: int, limit: int) -> list[tuple[int, int, bytes]]:
-    """Return (seq, document, vectors) for the embeddings that were stored after `seq`, oldest first."""
-    statement = "SELECT seq, doc, vectors FROM embedding WHERE seq > ? ORDER BY seq LIMIT ?"
+def vectors_after(
+    db: sqlite3.Connection, seq: int, limit: int, *, only_english: bool
+) -> list[tuple[int, int, bytes]]:
+    """Return (seq, document, vectors) for the embeddings that were stored after `seq`, oldest first.
+
+    With `only_english`, the vectors of other documents are empty.
+    """
+    vectors = f"iif({_IS_ENGLISH_SQL}, vectors, x'')" if only_english else "vectors"
+    statement = f"SELECT seq, doc, {vectors} FROM embedding WHERE seq > ? ORDER BY seq LIMIT ?"  # noqa: S608
     return db.execute(statement, (seq, limit)).fetchall()

@@ -1,5 +1,5 @@
-// A search shows this computer's results at once. Those of other people join them here, and last comes
-// their order by meaning. A list that the user is pointing at stays as it is.
+// A search shows this computer's results at once. Those of other people join them here.
+// A list that the user is pointing at stays as it is.
 import { announce } from "./announcer.js";
 import { keepingFocus } from "./focus.js";
 import { followFurtherResults } from "./further-results.js";
@@ -7,43 +7,40 @@ import { patch } from "./navigation.js";
 import { onView } from "./view.js";
 
 const LIST = "#outcome ol.results";
-const NEXT_STEP = "a#asking, a#ordering";
 
 onView(async (signal) => {
   const reading = watchReading(signal);
   const furtherResults = followFurtherResults(signal);
-  let link = document.querySelector(NEXT_STEP);
-  while (link instanceof HTMLAnchorElement) {
-    const html = await fetch(link.href, { signal })
-      .then((answer) => (answer.ok ? answer.text() : ""))
-      .catch(() => "");
-    if (signal.aborted) return;
-    const view = new DOMParser().parseFromString(html, "text/html");
-    // The filters stay as they are, since the user may be choosing one.
-    const [old, fresh] = [document, view].map((one) => one.querySelector("#outcome"));
-    if (!(old && fresh)) {
-      link.textContent = "pkn gave no answer. Search the other computers again.";
-      announce(link.textContent);
-      return;
-    }
-    await furtherResults.catchUp(view);
-    if (reading.isBusy() && addresses(document) !== addresses(view)) {
-      link.textContent = link.id === "asking" ? "Show what has arrived" : "Show the new order";
-      announce(link.textContent);
-      await reading.released(link);
-      // The user may have read on while the answer waited.
-      await furtherResults.catchUp(view);
-    }
-    if (signal.aborted) return;
-    fresh.querySelector(".weaker")?.toggleAttribute("open", old.querySelector(".weaker[open]") !== null);
-    proposeQuestion(fresh.getAttribute("data-question") ?? "");
-    keepingFocus(old, () => patch(old, fresh));
-    announce(old.querySelector("#peers")?.textContent);
-    const [oldActions, freshActions] = [document, view].map((page) => page.querySelector("#search-actions"));
-    if (oldActions && freshActions) patch(oldActions, freshActions);
-    furtherResults.watch();
-    link = document.querySelector(NEXT_STEP);
+  const link = document.querySelector("a#asking");
+  if (!(link instanceof HTMLAnchorElement)) return;
+  const html = await fetch(link.href, { signal })
+    .then((answer) => (answer.ok ? answer.text() : ""))
+    .catch(() => "");
+  if (signal.aborted) return;
+  const view = new DOMParser().parseFromString(html, "text/html");
+  // The filters stay as they are, since the user may be choosing one.
+  const [old, fresh] = [document, view].map((one) => one.querySelector("#outcome"));
+  if (!(old && fresh)) {
+    link.textContent = "pkn gave no answer. Search the other computers again.";
+    announce(link.textContent);
+    return;
   }
+  await furtherResults.catchUp(view);
+  if (reading.isBusy() && addresses(document) !== addresses(view)) {
+    link.textContent = "Show what has arrived";
+    announce(link.textContent);
+    await reading.released(link);
+    // The user may have read on while the answer waited.
+    await furtherResults.catchUp(view);
+  }
+  if (signal.aborted) return;
+  fresh.querySelector(".weaker")?.toggleAttribute("open", old.querySelector(".weaker[open]") !== null);
+  proposeQuestion(fresh.getAttribute("data-question") ?? "");
+  keepingFocus(old, () => patch(old, fresh));
+  announce(old.querySelector("#peers")?.textContent);
+  const [oldActions, freshActions] = [document, view].map((page) => page.querySelector("#search-actions"));
+  if (oldActions && freshActions) patch(oldActions, freshActions);
+  furtherResults.watch();
 });
 
 /**

@@ -1,12 +1,13 @@
-"""Reranking of a query's remote results by meaning, on the asker's machine (SPEC, Search, Meaning)."""
+"""Ranking of a query's remote results by meaning, on the asker's machine (SPEC, Search, Meaning)."""
 
-import asyncio
 import sqlite3
 from typing import TYPE_CHECKING
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pkn_protocol.search.weights import DEFAULT_WEIGHTS
+from pkn_protocol.text.languages import is_english_tag
 from pknd.search.matching.hits import AnyHit
 from pknd.search.matching.judging.ranking_context import Snapshot
 from pknd.search.matching.judging.standing import Standing
@@ -24,13 +25,13 @@ if TYPE_CHECKING:
 def hits_to_collect(question: QueryEmbedding | None, limit: int) -> int:
     """Return how many hits to collect, locally and from each peer.
 
-    For a long question, the number may exceed `limit`, because reranking by meaning can move a low hit up.
+    For a long question, the number may exceed `limit`, because meaning can move a low hit up.
     """
     return max(limit, MAX_EMBEDDED_REMOTE_HITS) if question and question.is_long else limit
 
 
-class FarReranker:
-    """Reranker that orders the remote results of one query by meaning (embeddings).
+class FarMeaning:
+    """Step that orders the remote results of one query by meaning (embeddings).
 
     Remote results are the hits from peers that are not stored locally, and the stored summaries of items by
     leads (friends of the user's friends or colleagues).
@@ -39,7 +40,6 @@ class FarReranker:
     def __init__(self, meaning: MeaningSearch, state: QueryState, view: PeopleView) -> None:
         self._meaning = meaning
         self._state = state
-        self._rerank_lock = asyncio.Lock()
         self._remote_records = _list_remote_records(state, view)
         # An author whose sketches lied may have false excerpts too.
         self._records_to_embed = [
@@ -50,12 +50,7 @@ class FarReranker:
     def is_needed(self) -> bool:
         return bool(self._records_to_embed) and len(self._state.ranks) > 1
 
-    @property
-    def is_slow(self) -> bool:
-        """Whether reranking has to run the model, because some vectors are not cached."""
-        return self.is_needed and not self._meaning.has_far_vectors(self._records_to_embed)
-
-    async def rerank(self, store: Store) -> None:
+    async def rank_again(self, store: Store) -> None:
         """Rank all results again by meaning. If the model fails, keep their order and record the reason."""
         state = self._state
         question = self._state.embedding
@@ -67,17 +62,15 @@ class FarReranker:
             return
         vectors_by_id = {record.id: vectors.get(record.id) for record in self._remote_records}
 
-        def rank_again(db: sqlite3.Connection) -> list[AnyHit]:
+        def apply_meaning(db: sqlite3.Connection) -> list[AnyHit]:
             hits = [*state.hits_by_id().values()]
             question.add_far_vectors(hits, vectors_by_id)
             # These signals weigh no author.
             snapshot = Snapshot(db, IndexReader(db), state.scoring, Standing(db, None, DEFAULT_WEIGHTS, 0))
             return apply_signals(snapshot, hits, (MEANING_SIGNAL, *LIST_SIGNALS))
 
-        # Two tabs may resume one query.
-        async with self._rerank_lock:
-            for hit in await store.read(rank_again):
-                state.add_hit(hit.version, hit.rank, None, confirmed=False)
+        for hit in await store.read(apply_meaning):
+            state.add_hit(hit.version, hit.rank, None, confirmed=False)
 
 
 def _list_remote_records(state: QueryState, view: PeopleView) -> list[Record]:
@@ -96,4 +89,5 @@ def _list_remote_records(state: QueryState, view: PeopleView) -> list[Record]:
         version.record
         for version in ranked
         if not version.rowid or (version.record.author in view.leads and not question.has_vector(version))
+        if not question.index.only_english or is_english_tag(body_of(version.record).lang)
     ]
