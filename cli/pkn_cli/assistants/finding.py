@@ -24,7 +24,7 @@ from pkn_protocol.search.proposed_question import proposed_question
 from pkn_protocol.search.typed_query import MAX_QUERY_CHARS, TypedQuery, read_query
 
 _MAX_LISTED_NOTES = 100
-_KEYWORD_SEARCH_ONLY_HINT = "searched by words only; try other words too"
+_NO_MODEL_HINT = "a search model was not available; try other words too"
 _FILTERS = "; ".join(f"{row.name}:{row.example} ({row.help})" for row in FILTER_TYPES.values())
 _QUESTION = Field(
     description=(
@@ -104,7 +104,7 @@ class FindingTools:
             describe(name_far_expert(expert), expert.matching, expert.items)
             for expert in experts.friends_friends
         ]
-        hint = _KEYWORD_SEARCH_ONLY_HINT if experts.meaning_problem else ""
+        hint = _NO_MODEL_HINT if experts.meaning_problem else ""
         return builder.finish({"people": people, "friends_friends": friends_friends, "hint": hint})
 
     def related(self, note: Note, limit: Limit = 5, brief: Brief = False) -> JsonObject:
@@ -163,7 +163,7 @@ def _list_hints(result: QueryResult) -> Iterator[str]:
     if result.unquoted and result.hits:
         yield "no note has the phrase; these have its words"
     if result.meaning_problem:
-        yield _KEYWORD_SEARCH_ONLY_HINT
+        yield _NO_MODEL_HINT
     if result.arriving:
         yield "notes are still arriving; ask again in a moment"
     yield from result.gaps()

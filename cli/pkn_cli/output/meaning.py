@@ -70,7 +70,7 @@ def wait_for_model(app: App) -> None:
         else:
             return
     if state.problem:
-        app.note(f"{sanitized(state.problem)}; search by words goes on, and the same command tries again")
+        app.note(f"{sanitized(state.problem)}; you can still search, and the same command tries again")
     elif state.done < state.total:
         remaining_items_text = count(state.total - state.done, "item")
         app.note(f"reading {remaining_items_text} in the background; {typed('status')} shows the progress")

@@ -96,6 +96,8 @@ class QueryState:
     """The query's embedding, if search by meaning is working."""
     question: str = ""
     """The query's words, if the reranker is to order the hits."""
+    logits: dict[str, float] = field(default_factory=dict)
+    """The reranker's logits for the texts that it has read."""
     meaning_problem: str = ""
     arrangement: Arrangement | None = None
     """Cached result of `arrange`, cleared when a hit is added, or its rank or passage changes."""

@@ -13,16 +13,20 @@ from pknd.search.query_state import QueryState
 async def rerank_results(
     meaning: MeaningSearch, state: QueryState, shown: DisplayedResults
 ) -> DisplayedResults:
-    """Return the results in the reranker's order. If it fails, keep their order and record the reason."""
+    """Return the results in the reranker's order. If it fails, hits that it has not read stay in place."""
     if not state.question or shown.is_pasted or not suits_reranker(shown.hits):
         return shown
     logits = await meaning.score_answers(state.question, texts_to_read(shown.hits, shown.hearsay))
+    has_failed = isinstance(logits, str)
     if isinstance(logits, str):
         state.meaning_problem = state.meaning_problem or logits
+    else:
+        state.logits |= logits
+    if not state.logits:
         # The user may be reading this order, and has waited once.
         state.question = ""
         return shown
-    hits, has_answer = rerank(shown.hits, shown.hearsay, logits)
-    if not all(is_english_tag(hit.lang) for hit in hits[:MAX_STRONG_HITS]):
+    hits, has_answer = rerank(shown.hits, shown.hearsay, state.logits)
+    if has_failed or not all(is_english_tag(hit.lang) for hit in hits[:MAX_STRONG_HITS]):
         has_answer = has_answer or shown.has_good_hit
     return replace(shown, hits=hits, has_good_hit=has_answer, is_reranked=True)

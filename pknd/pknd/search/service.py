@@ -242,6 +242,7 @@ class Queries:
         recipients = self.choose_recipients(scope, typed.required("team") or request.circle)
         shown_limit = request.limit
         if self._semantic_search.question_to_rerank(request, typed):
+            self._semantic_search.start_reranker()
             request = replace(request, limit=max(shown_limit, RERANKED_HITS))
         state, shown = await self._search_or_resume(request, typed, stage, recipients)
         local_scores = {cid: rank.score for cid, rank in state.ranks.items()}
@@ -300,17 +301,20 @@ class Queries:
         candidates = run.recipients.candidates(run.state, run.planner.limit, run.fan_out)
         planner_effects = run.planner.start(candidates, asked_at_ms)
         is_changed = True
+        is_reranked = False
         with closing(run.fan_out):
             while True:
                 _send_requests(run, planner_effects, message)
                 has_new_top = any(isinstance(effect, TopChanged) for effect in planner_effects)
-                # A question's list changes only once, since each new order would take the reranker's time.
-                if has_new_top and not run.state.question:
+                # A reranked list changes only once, since each new order would use up the peers' time.
+                if has_new_top and not is_reranked:
                     is_changed = True
                 if run.planner.finished:
                     return
                 if is_changed and not run.fan_out.has_unread:
-                    yield await self._build_result(run)
+                    result = await self._build_result(run)
+                    yield result
+                    is_reranked = result.reranked
                     is_changed = False
                 planner_effects = await self._wait_for_planner_effects(run, asked_at_ms + _max_wait_ms(run))
 

@@ -51,23 +51,19 @@ def suits_reranker(hits: Sequence[Hit]) -> bool:
 
 def texts_to_read(hits: Sequence[Hit], hearsay: Collection[str]) -> list[str]:
     """List the texts whose logits `rerank` needs. `hearsay` has the ids of hits with unproven passages."""
-    return [
-        text
-        for hit in hits[:RERANKED_HITS]
-        if _is_read(hit)
-        for text in (*_passage_texts(hit), *_other_texts(hit, hearsay))
-    ]
+    return [text for hit in hits[:RERANKED_HITS] for text in _texts_of(hit, hearsay)]
 
 
 def rerank(hits: Sequence[Hit], hearsay: Collection[str], logits: Logits) -> Reranked:
-    """Order the first hits and their passages. The later hits keep their order, below them."""
+    """Order the first hits and their passages. A hit without all its logits keeps its place."""
     divisor = SHORT_LOGIT_DIVISOR if are_short([hit.size for hit in hits]) else LOGIT_DIVISOR
     # A repeated line may score higher than the hits that were moved before it.
     old_scores = list(accumulate((hit.score for hit in hits), min))
     candidates = []
     best_logit = -math.inf
     for place, hit in enumerate(hits[:RERANKED_HITS]):
-        if not _is_read(hit):
+        texts = _texts_of(hit, hearsay)
+        if not texts or not logits.keys() >= set(texts):
             candidates.append(_Candidate(hit, place, 0.0, 0.0, keeps_place=True))
             continue
         other_logits = [logits[text] for text in _other_texts(hit, hearsay)]
@@ -127,9 +123,11 @@ def _order_passages(hit: Hit, logits: Logits) -> Hit:
     return replace(hit, **best_fields, further_passages=tuple(further))
 
 
-def _is_read(hit: Hit) -> bool:
-    """Tell whether the reranker can judge a hit. It would take a table of contents for the answer."""
-    return is_english_tag(hit.lang) and not hit.only_links
+def _texts_of(hit: Hit, hearsay: Collection[str]) -> list[str]:
+    """List a hit's texts, unless it is a table of contents, which the reranker would take for an answer."""
+    if hit.only_links or not is_english_tag(hit.lang):
+        return []
+    return [*_passage_texts(hit), *_other_texts(hit, hearsay)]
 
 
 def _passages_of(hit: Hit) -> list[FurtherPassage]:

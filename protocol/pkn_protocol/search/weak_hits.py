@@ -57,7 +57,10 @@ def _mark_from(first_weak: int, hits: Sequence[Hit]) -> tuple[Hit, ...]:
 
 def rescored(hit: Hit, score: float, factor_name: str) -> Hit:
     """Return a hit with another score, whose explanation has the change as a further factor."""
-    return replace(hit, score=score, explain=hit.explain and {**hit.explain, factor_name: score / hit.score})
+    if hit.explain is None:
+        return replace(hit, score=score)
+    factor = hit.explain.get(factor_name, 1.0) * score / hit.score
+    return replace(hit, score=score, explain={**hit.explain, factor_name: factor})
 
 
 def words_missing_in_all(hits: Sequence[Hit]) -> tuple[str, ...]:

@@ -64,6 +64,11 @@ def test_other_languages_are_neither_read_nor_moved():
     assert suits_reranker(hits) and not suits_reranker(hits[:2]) and not suits_reranker([])
 
 
+def test_a_hit_that_came_too_late_for_the_reranker_keeps_its_place():
+    hits, _ = rerank(THREE, (), {"a. passage": -5.0, "c. passage": 5.0})
+    assert [found.title for found in hits] == ["c", "b", "a"]
+
+
 def test_the_answering_passage_comes_first_with_its_place():
     further = (FurtherPassage("near"), FurtherPassage("answer", section="Failover", page=7))
     logits = {"a": 1.0, "a. near": 1.5, "a. Failover. answer": 7.0}

@@ -63,8 +63,9 @@ def test_the_answer_comes_first_at_every_entrance_and_other_queries_keep_their_o
     assert anna.titles(QUESTION) == RERANKED
     assert anna.titles(QUESTION, "--limit", "1") == RERANKED[:1]
     assert [hit.title for hit in Client(anna.home).query(QUESTION).hits] == RERANKED
-    page = read_view(anna, f"/search?q={QUESTION}").text_content()
-    assert page.index("120 seconds") < page.index("jokes")
+    page = read_view(anna, f"/search?q={QUESTION}")
+    assert page.text_content().index("120 seconds") < page.text_content().index("parking")
+    assert not page.xpath("//*[contains(@class, 'weaker')]")
     assert not results(anna, "Who has painted the database failover green?")[-1]["good"]
 
     for words in (
@@ -106,6 +107,7 @@ def test_a_folder_holds_both_models_and_each_is_converted_once(anna, tmp_path):
     shutil.copytree(english_model(), folder / RERANKER_FOLDER)
     turn_on_models(anna, model=folder)
     assert "ordered without the reranker" in str(anna.pkn("status")["alerts"])
+    assert "without the reranker" in anna.run("config", "set", "meaning", str(folder)).stderr
     shutil.rmtree(folder / RERANKER_FOLDER)
     shutil.copytree(reranker(), folder / RERANKER_FOLDER)
     turn_on_models(anna, model=folder)

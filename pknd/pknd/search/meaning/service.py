@@ -137,16 +137,17 @@ class MeaningSearch:
         await self._store.write(partial(embeddings.choose_model, fingerprint=None), large=True)
 
     def question_to_rerank(self, request: QueryRequest, typed: TypedQuery) -> str:
-        """Return a query's words and start the reranker, if it may order the hits. Otherwise return ""."""
+        """Return the words of a query whose hits the reranker may order, and otherwise ""."""
         reranker = self._reranker
         if reranker is None or not reranker.is_wanted or request.words_only or typed.newest_first:
             return ""
         text = wanted_text(typed.words) if len(typed.words) <= MAX_QUERY_CHARS else ""
-        if not (is_question(text) and may_be_english(text)):
-            return ""
-        if reranker.model is not None:
-            reranker.model.thread.start_early()
-        return text
+        return text if is_question(text) and may_be_english(text) else ""
+
+    def start_reranker(self) -> None:
+        """Let an idle reranker load while the index is searched."""
+        if self._reranker is not None and self._reranker.model is not None:
+            self._reranker.model.thread.start_early()
 
     async def score_answers(self, question: str, texts: Sequence[str]) -> dict[str, float] | str:
         """Return the reranker's logit for each text, or a message that says why there are none."""
@@ -243,16 +244,20 @@ class MeaningSearch:
             total,
             ready,
             downloaded if downloaded or not reranker.load_finished.is_set() else None,
-            session.problem,
+            session.problem or self._reranker_problem,
             download_size=RERANKER_BYTES if ready else MODEL_BYTES.get(setting),
             lacks_reranker=lacks_reranker,
         )
 
+    @property
+    def _reranker_problem(self) -> str | None:
+        problem = self._reranker and self._reranker.problem
+        return f"{_WITHOUT_RERANKER}: {problem}" if problem else None
+
     async def alerts(self) -> list[Alert]:
         session = self._session
         if session is None or session.problem is None:
-            problem = None if self._reranker is None else self._reranker.problem
-            return [AlertKind.MEANING.fault(f"{_WITHOUT_RERANKER}: {problem}")] if problem else []
+            return [AlertKind.MEANING.fault(self._reranker_problem)] if self._reranker_problem else []
         if session.model is not None:
             next_step = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
             return [AlertKind.MEANING.fault(session.problem, Notice("", next_step))]

@@ -52,7 +52,11 @@ class ModelSession[Model](ABC):
     def try_again(self) -> None:
         if self.problem is not None:
             self.problem = None
-            (self._retry_wakeup if self.model is None else self._work_wakeup).set()
+            if self.model is None:
+                self.load_finished.clear()
+                self._retry_wakeup.set()
+            else:
+                self._work_wakeup.set()
 
     async def run(self) -> None:
         await self._wait_for_turn()

@@ -26,7 +26,7 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.search.filter_types import FILTER_TYPES
 from pkn_protocol.search.newest import newest_first
 from pkn_protocol.search.typed_query import may_end_mid_word, read_query
-from pkn_protocol.search.weak_hits import with_weak_marks
+from pkn_protocol.search.weak_hits import fold_only_last, with_weak_marks
 from pkn_protocol.text.normal import normal_form
 from pknd.frontends.web.context import (
     CONTEXT,
@@ -170,7 +170,8 @@ async def _find_hits(
     if params.kind_choice is None and params.limit == DEFAULT_HIT_LIMIT and not params.is_sorted_by_date:
         result, has_more = await _limit_pictures(search, query_request, result)
     # The list may have been merged from several searches.
-    result = replace(result, hits=with_weak_marks(result.hits))
+    mark_weak = fold_only_last if result.reranked else with_weak_marks
+    result = replace(result, hits=mark_weak(result.hits))
     return result, has_more or len(result.hits) == params.limit
 
 
@@ -183,7 +184,7 @@ async def _render_page(request: web.Request, page: SearchPage, *, is_for_script:
     unmarked_audience = usual_audience(context, page.items, params.filters.circle, is_live=False)
     best, weak = await build_lists(context, params, page.items, known_people, unmarked_audience)
     # The offer is made once, so no later stage and no other offer may take its place.
-    may_offer_model = result and not (page.pending_names or result.ordering or result.offered_teams)
+    may_offer_model = result and not (page.pending_names or result.offered_teams)
     return context.render(
         request,
         "search/answers.html" if is_for_script else "search.html",

@@ -61,17 +61,17 @@ class ExactCheck:
         return self._multiples[cid] * self._query_weight
 
     def is_pasted(self, db: sqlite3.Connection, hits: Iterable[AnyHit]) -> bool:
-        """Tell whether one of the best hits by words has the query's words in a row."""
-        best_hits = nlargest(
-            _HITS_THAT_SHOW_PASTING,
-            hits,
-            lambda hit: hit.rank.with_text(hit.rank.text_without(MEANING)).score,
-        )
-        return self._is_all_quoted or any(self._has_typed_order(db, hit.version) for hit in best_hits)
+        """Tell whether one of the best hits by words has the query's words in a row.
 
-    def _has_typed_order(self, db: sqlite3.Connection, version: AnyRecord) -> bool:
-        passage = self.peer_passages.get(version.record.id)
-        return bool(self.order_boost(db, version) or (passage and self.pattern.occurs_in(passage.text)))
+        A question with these words does not count, since the user may have asked it herself.
+        """
+        texts = (hit for hit in hits if hit.version.record.kind != "question")
+        best_hits = nlargest(_HITS_THAT_SHOW_PASTING, texts, _score_by_words)
+        if self._is_all_quoted or any(self.order_boost(db, hit.version) for hit in best_hits):
+            return True
+        # A peer could invent such a passage, so it counts only for a hit that it cannot lift any further.
+        passage = self.peer_passages.get(best_hits[0].version.record.id) if best_hits else None
+        return bool(passage and self.pattern.occurs_in(passage.text))
 
     def has_code(self, db: sqlite3.Connection, version: AnyRecord, code: ExactPattern) -> bool:
         key = version.record.id, code.words
@@ -98,3 +98,7 @@ class ExactCheck:
 
     def _has_pattern(self, db: sqlite3.Connection, version: AnyRecord, pattern: ExactPattern) -> bool:
         return bool(item_has_pattern(db, version, pattern, self._text_of if version.rowid else no_text))
+
+
+def _score_by_words(hit: AnyHit) -> float:
+    return hit.rank.with_text(hit.rank.text_without(MEANING)).score
