@@ -23,8 +23,8 @@ from pknd.importing.import_files import Importer
 from pknd.importing.reporting.left_behind import report_overshared_items
 from pknd.importing.uploaded import UploadFolders
 from pknd.items.contents.verifier import Verifier
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.storage.environment import Environment
+from pknd.storage.store.sources.canonical_paths import canonical_path
 
 
 class LongOperations:

@@ -17,7 +17,6 @@ from pknd.cleanups.upgrade import BATCH_SIZE, Upgrade
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.removal import has_camera_metadata
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.sources.files import LOCATION_LEAK_DIGEST, digest_of_content, digest_of_stat
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
@@ -25,6 +24,7 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import CONVERTS_SINCE, SOURCES_MIGRATED
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,

@@ -12,9 +12,9 @@ from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_
 from pknd.importing.kept_back.item_limits import limit_of
 from pknd.importing.structure.folder_planning import get_import_root
 from pknd.items.publishing.uploads import is_uploaded
-from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.source_files import (
     all_sources,

@@ -6,11 +6,11 @@ from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, suffix_of
 from pkn_protocol.records.model import Item
 from pknd.cleanups.upgrade import Upgrade
 from pknd.items.publishing.mails import sender_of_record
-from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.sources.converted_files import is_converted
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import LACKS_REMOVED_PARTS
+from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.source_files import Source, all_sources
 
 _WHOLE_SUFFIXES = (".md", *WORD_PROCESSOR_SUFFIXES)

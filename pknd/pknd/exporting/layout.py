@@ -25,7 +25,6 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.media_types import text_media_type
 from pknd.items.links.file_names import FileNameIndex
 from pknd.items.links.targets import outermost_folders
-from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.versions.own_tags import with_earlier_tags
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
@@ -33,6 +32,7 @@ from pknd.storage.store.records.items.places import Place, place_of
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items, stored_versions
 from pknd.storage.store.settings import OWNER
+from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import Source, all_sources
 

@@ -52,7 +52,6 @@ from pknd.importing.round_trip.unpacked_exports import SHARED_EARLY_NOTICE
 from pknd.importing.structure.folder_planning import needs_folder_name_consent
 from pknd.importing.structure.relinking import stored_dead_links
 from pknd.items.publishing.consent import Consent, check_readers_are_agreed, current_consent, with_consent
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.editors import lets_readers_edit
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -60,6 +59,7 @@ from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.folders import (
     FollowedFolder,
     follow_folder,

@@ -33,7 +33,6 @@ from pknd.importing.stages.read import ReadFiles, find_files, read_documents, re
 from pknd.importing.stages.report import preview, report
 from pknd.items.publishing.consent import current_consent
 from pknd.items.publishing.publisher import Publisher
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.trash import OwnTrash
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import find_audience
@@ -41,6 +40,7 @@ from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.sources.canonical_paths import canonical_path
 
 _LARGE_IMPORT_FILES = 5000
 

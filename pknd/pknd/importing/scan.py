@@ -51,12 +51,12 @@ from pknd.items.links.targets import (
 from pknd.items.publishing.guessed_lines import read_as_prose
 from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.items.publishing.uploads import is_uploaded
-from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.sources.files import digest_of_file
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import choose_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.import_stamps import LinkCounts
 from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import (

@@ -14,13 +14,13 @@ from pknd.formats.media.pages.converter import page_name
 from pknd.importing.structure.folder_planning import forget_import_root
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.uploads import UPLOAD_ID_BYTES, UPLOAD_PREFIX
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.sources.circle_items import find_ended_files, match_files
 from pknd.items.sources.converted_files import may_convert
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.uploads import forget_uploaded
 
 

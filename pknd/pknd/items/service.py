@@ -112,7 +112,6 @@ from pknd.items.remarks.unanswered import list_unanswered
 from pknd.items.remarks.verdicts import find_texts_to_review
 from pknd.items.remarks.views import describe_comments, with_remark_details
 from pknd.items.sign_offs.ledger import read_sign_off_status
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.sources.files import find_source_path, warn_of_source_file
 from pknd.items.sources.note_pictures import find_pictures, is_picture_due
 from pknd.items.sources.older_copies import list_shared_copies, warn_of_older_copies
@@ -155,6 +154,7 @@ from pknd.storage.store.records.lookup import (
     list_items,
 )
 from pknd.storage.store.records.tags import tag_counts
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import mark_standalone
 

@@ -43,7 +43,6 @@ from pknd.items.links.targets import item_id_in_link
 from pknd.items.links.titles import backlinks_by_name
 from pknd.items.publishing.attachments import MARKUP_SUFFIXES
 from pknd.items.publishing.uploads import is_uploaded
-from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.versions.item_text import load_versions
 from pknd.items.versions.shown_text import merged_text_links
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -54,6 +53,7 @@ from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.former_items import is_former_item
 from pknd.storage.store.sources.source_files import Source, all_sources
 

@@ -14,10 +14,10 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.importing.structure.folder_planning import get_import_root
 from pknd.items.publishing.typed_folders import checked_folder
-from pknd.items.sources.canonical_paths import canonical_path, is_export_entry
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.items.places import folder_key
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.sources.canonical_paths import canonical_path, is_export_entry
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.gone_files import gone_below
 from pknd.storage.store.sources.source_files import path_of, sources_below

@@ -15,13 +15,13 @@ from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.items.publishing.bookmarks import read_bookmark_note
 from pknd.items.sources.bookmark_versions import find_private_tags
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT, is_export_entry
 from pknd.items.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.states import current_version
+from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT, is_export_entry
 from pknd.storage.store.sources.source_files import Source, SourceFile, sources_of
 
 _BROWSER_EXPORTS = EXPORTS_ROOT / "browser"

@@ -23,7 +23,6 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.importing.matching.upload_matcher import UploadMatcher
 from pknd.importing.scan import ImportScan
 from pknd.importing.structure.folder_planning import FolderPlan
-from pknd.items.sources.canonical_paths import are_distinct_entries
 from pknd.items.sources.circle_items import (
     erased_names,
     find_ended_files,
@@ -39,6 +38,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import stored_versions
+from pknd.storage.store.sources.canonical_paths import are_distinct_entries
 from pknd.storage.store.sources.source_files import Source, paths_of, sources_of
 
 _OWN_NAME_LABEL = "you"

@@ -44,9 +44,9 @@ from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, c
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.pandoc import NoPandoc
 from pknd.items.publishing.mails import WHOLE_MAIL_ADVICE
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
 from pknd.items.sources.converted_files import is_converted
 from pknd.storage.environment import Environment
+from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.sources.source_files import SourceFile
 
 _ATTACHMENTS_ROOT = EXPORTS_ROOT / "converted"

@@ -48,8 +48,8 @@ from pknd.formats.capture.omissions import Omissions
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.importing.other_programs.conversions import PageConversions
 from pknd.importing.other_programs.vault_folders import nested_tag, with_tag
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
 from pknd.items.sources.converted_files import may_convert
+from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT
 
 _MARKDOWN_TYPE = "text/markdown"
 

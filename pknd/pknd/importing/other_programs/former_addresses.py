@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pknd.formats.capture.sites.sources import list_folder_names
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.settings import FORMER_ADDRESSES
+from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT
 
 _MAX_WIKIS = 100
 _MAX_COMPARED_FILE_NAMES = 100

@@ -37,7 +37,7 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.importing.other_programs.converted_exports import ConvertedExports
 from pknd.importing.other_programs.former_addresses import FormerAddresses
 from pknd.importing.structure.book_outline import read_chapters
-from pknd.items.sources.canonical_paths import ZIPPED_FOLDERS
+from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS
 
 SCAFFOLDING = OmissionKind(
     "file for building a website",

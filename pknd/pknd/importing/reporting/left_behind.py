@@ -22,7 +22,6 @@ from pknd.items.publishing.mails import is_stored_mail
 from pknd.items.publishing.preconditions import retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.version_drafts import UnsignedVersion
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.items.sources.planning import FilePlan
 from pknd.items.versions.editors import is_own
@@ -35,6 +34,7 @@ from pknd.storage.store.records.items.audience_changes import has_head
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.settings import IGNORED_ITEM, NAMED_ONCE
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.source_files import imported_items_linking_to, source_at, sources_below
 from pknd.storage.store.store import Store

@@ -14,10 +14,10 @@ from pknd.formats.capture.exports.notion_folders import NOTION_FILE_NAME
 from pknd.importing.other_programs.converted_exports import ConvertedExports
 from pknd.importing.round_trip.own_exports import DELETED_REASON, ListedFile, ReadFile
 from pknd.importing.round_trip.returning_files import ExportMatch
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
 from pknd.items.sources.files import snapshot_file
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,

@@ -49,13 +49,13 @@ from pknd.importing.structure.relinking import mark_dead_links, mark_stale_links
 from pknd.importing.unchosen import list_choices_to_remember
 from pknd.items.editing.filing import move_to_folders
 from pknd.items.publishing.consent import check_readers_are_agreed
-from pknd.items.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.items.sources.planning import FilePlan, drafts_for_unchanged_file
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import refresh_item
 from pknd.storage.store.settings import ASKED_GUESS, UNSHOWN_KNOWN
+from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.storage.store.sources.gone_files import forget_upgrade, predates_upgrade, rebind_sources
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import (

@@ -71,7 +71,6 @@ from pknd.items.publishing.preconditions import retry_on_conflict, same_heads
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import excerpt_source_ids
 from pknd.items.publishing.version_drafts import UnsignedVersion
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.own_tags import with_earlier_tags
 from pknd.items.versions.shown_text import fetch_for_display
 from pknd.items.versions.successors import find_replaced_ids, warn_of_concurrent_versions
@@ -81,6 +80,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.source_files import Source, put_sources, sources_of
 
 _FETCH_SECONDS = 30.0

@@ -50,7 +50,6 @@ from pknd.items.references import check_exact_title, exact_ref, find_record, id_
 from pknd.items.remarks.note_warnings import (
     warn_of_note_copies,
 )
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.editors import is_admin, is_own
 from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.peer_releases import warn_unheard_deletion
@@ -60,6 +59,7 @@ from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.item_names import items_with_title
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
+from pknd.storage.store.sources.canonical_paths import canonical_path
 
 _OLD_VERSIONS_WARNING = "the versions from before it moved stay in pkn:{}"
 

@@ -47,7 +47,6 @@ from pknd.items.publishing.typed_folders import checked_optional_folder
 from pknd.items.publishing.uploads import safe_file_name
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.references import find_item, find_with_state
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.sources.converted_files import is_converted
 from pknd.items.sources.file_versions import with_source_hash
 from pknd.items.sources.files import snapshot_file
@@ -64,6 +63,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.other_writers import OtherWriters
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
+from pknd.storage.store.sources.canonical_paths import canonical_path
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""

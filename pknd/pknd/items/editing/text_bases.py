@@ -22,7 +22,6 @@ from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.text.merge import merge_cleanly
 from pknd.base.errors import DomainError
 from pknd.items.contents.saved_files import record_saved_versions, saved_versions
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.versions.item_text import load_versions, merge_version_texts, read_merged_text
 from pknd.items.versions.suggestions import apply_edits, edits_sent_by
 from pknd.social.trust.view import PeopleView
@@ -30,6 +29,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.lookup import StoredRecord, stored_versions
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.source_files import Source, set_source_version, source_at
 from pknd.storage.store.store import Store
 

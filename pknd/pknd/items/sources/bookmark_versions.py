@@ -12,9 +12,9 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.bookmarks import PRIVATE_TAG_PREFIX
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.items.publishing.bookmarks import read_bookmark_note
-from pknd.items.sources.canonical_paths import EXPORTS_ROOT
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.sources.source_files import Source
 
 _EXPORTS_WITH_PRIVATE_TAGS = (EXPORTS_ROOT / "pinboard", EXPORTS_ROOT / "shaarli")

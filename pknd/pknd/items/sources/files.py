@@ -16,16 +16,16 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.items.sources.canonical_paths import (
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.items.audience_changes import first_stored_version, replacement_of
+from pknd.storage.store.records.items.places import refilings
+from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.sources.canonical_paths import (
     ZIPPED_FOLDERS,
     are_distinct_entries,
     canonical_path,
     is_export_entry,
 )
-from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.items.audience_changes import first_stored_version, replacement_of
-from pknd.storage.store.records.items.places import refilings
-from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,

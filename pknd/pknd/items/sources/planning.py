@@ -25,7 +25,6 @@ from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.publishing.write_checks import UnsignedRecord, property_drafts
 from pknd.items.sources.bookmark_versions import merge_bookmark, private_tags_warning, without_private_tags
-from pknd.items.sources.canonical_paths import is_export_entry
 from pknd.items.sources.carry_over import carry_over_metadata
 from pknd.items.sources.converted_files import is_converted
 from pknd.items.sources.erased_words import ENDED_NOTICE, erasure_level_for_file, may_have_erased_words
@@ -51,6 +50,7 @@ from pknd.storage.store.records.items.properties import property_records
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.settings import CONVERTS_SINCE
+from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
 SAME_READERS_NOTICE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)

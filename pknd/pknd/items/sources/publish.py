@@ -53,7 +53,6 @@ from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.items.publishing.web_pages import WebPage
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.references import parse_item_id
-from pknd.items.sources.canonical_paths import canonical_path
 from pknd.items.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.items.sources.existing_items import ExistingItemMatcher, has_content, is_another_mail
 from pknd.items.sources.file_matcher import FileMatcher
@@ -82,6 +81,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.source_files import Source, SourceFile, audience_of_source, source_at
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
