@@ -61,9 +61,9 @@ def answer(
 
     A link needs no TEXT, and is refused if a reader of the answer may be unable to open the page.
 
-    A note goes with its pictures, even a private one, and needs no TEXT. So does a team's page that you
-    alone wrote. Only the asker can read the copy, and the friend who passed the question on, unless you add
-    --for-readers. Deleting your answer deletes the copy.
+    A note goes with its pictures, even a private one, and needs no TEXT. A team's page that you alone
+    wrote goes without the team's pictures. Only the asker can read the copy, and the friend who passed the
+    question on, unless you add --for-readers. Deleting your answer deletes the copy.
     """
     if note is None and (section or edit):
         raise click.UsageError("--section and --edit need --with")

@@ -45,8 +45,7 @@ from pknd.items.remarks.answer_notes import KEPT_NOTE_AUDIENCES
 from pknd.items.remarks.onward import OtherSide, read_other_side
 from pknd.items.remarks.service import RemarkService, SignedEnclosure
 from pknd.items.service import Items
-from pknd.items.versions.authorship import is_own_team_page, is_own_work, is_sole_writer
-from pknd.items.versions.writers import find_other_writers
+from pknd.items.versions.authorship import came_from_file, is_own_team_page, is_own_work
 from pknd.questions.enclosures import FETCH_TIMEOUT_SECONDS, MAX_TEXT_BYTES, Enclosures, picture_size
 from pknd.questions.public_names import public_name
 from pknd.questions.snapshots import (
@@ -107,9 +106,7 @@ class _CleanedNote(NamedTuple):
 class _ReviewedNoteLinks:
     """The pictures that go along with a note, and the links that are left out, as collected link by link."""
 
-    def __init__(self, team: str | None) -> None:
-        self.team = team
-        """The team that the preview names. No other team's picture goes along."""
+    def __init__(self) -> None:
         self.picture_ids: dict[str, str] = {}
         """The id of each chosen picture, by its link in the original text."""
         self.pictures: dict[str, StoredRecord] = {}
@@ -168,9 +165,7 @@ class NoteAnswers:
             source, text, targets = await self._read_own_note(request.note, request.section)
         if request.text and request.section:
             text = await asyncio.to_thread(snapshot_markdown, text, MARKDOWN, "", request.section)
-        original = await self._load_original(source)
-        team = self._team_of(original)
-        note = await self._clean_note(text, targets, team)
+        note = await self._clean_note(text, targets)
         readers = [self._people.view.label(addressee.person)]
         if addressee.other_side:
             readers.insert(0, addressee.name)
@@ -185,6 +180,8 @@ class NoteAnswers:
             addressee.delay_warning,
             note=cid_text(source) if source else None,
         )
+        original = await self._load_original(source)
+        team = original.audience if original and original.audience in self._people.view.circles else None
         if original and team:
             team_notice = await self._store.read(lambda db: self._describe_leaving(db, original, addressee))
             preview = replace(preview, team_notice=team_notice)
@@ -202,12 +199,12 @@ class NoteAnswers:
         if request.for_readers and not addressee.can_be_kept:
             problem = "a note can be for the readers only of a question to a team or to trusted people"
             raise DomainError(ErrorCode.CONFLICT, problem, f"send it for {addressee.name} only")
-        source = item_id_in_link(f"pkn:{request.note}") if request.note else None
-        original = await self._load_original(source)
-        note = await self._clean_note(request.enclosure, {}, self._team_of(original))
+        note = await self._clean_note(request.enclosure, {})
         if note.text != request.enclosure or is_mail(request.enclosure):
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
+        source = item_id_in_link(f"pkn:{request.note}") if request.note else None
+        original = await self._load_original(source)
         signed_drafts = await self._enclosures.sign(
             note.text,
             note.pictures,
@@ -274,9 +271,6 @@ class NoteAnswers:
         version = await self._store.read(lambda db: current_version(db, source) if source else None)
         return version.record if version else None
 
-    def _team_of(self, original: Record | None) -> str | None:
-        return original.audience if original and original.audience in self._people.view.circles else None
-
     def _label(self, team: str) -> str:
         return audience_label(self._people.view, team)
 
@@ -290,7 +284,7 @@ class NoteAnswers:
         sentences = [f"This page belongs to the team {self._label(team)}."]
         if outsiders:
             sentences.append(f"The copy goes outside the team, to {' and '.join(outsiders)}.")
-        if find_other_writers(db, [page.id], view.me).has_unknown:
+        if came_from_file(db, page, view.me):
             sentences.append(_IMPORT_NOTICE)
         return " ".join(sentences)
 
@@ -335,7 +329,7 @@ class NoteAnswers:
         mail = load_mail(store, version, self._people.view)
         return None if mail is None else mail_as_section(self._media, mail, level=1).text
 
-    async def _clean_note(self, text: str, targets: Mapping[str, str], team: str | None) -> _CleanedNote:
+    async def _clean_note(self, text: str, targets: Mapping[str, str]) -> _CleanedNote:
         """Remove hidden comments, petnames and local links from a text, and choose the pictures to send."""
         view = self._people.view
         if not text.strip():
@@ -348,7 +342,7 @@ class NoteAnswers:
             lambda: without_petnames(view, without_comments(text.replace("\r\n", "\n")))
         )
         links = await asyncio.to_thread(_distinct_local_links, text)
-        review = _ReviewedNoteLinks(team)
+        review = _ReviewedNoteLinks()
         for link, is_embedded in links:
             target = await self._load_link_target(link, targets)
             await self._review_link(review, link, target, is_embedded=is_embedded)
@@ -379,23 +373,18 @@ class NoteAnswers:
         if target is None or not is_embedded or not picture_size(target.record):
             review.omissions.append(f'"{name}" stays here, and the link to it is left out')
             return
-        outcome = await self._check_picture(target, review.pictures, review.team)
+        outcome = await self._check_picture(target, review.pictures)
         if isinstance(outcome, str):
             review.omissions.append(f'the picture "{name}" stays here: {outcome}')
         else:
             review.add_picture(link, target, outcome)
 
     async def _check_picture(
-        self, picture: StoredRecord, others: Mapping[str, StoredRecord], team: str | None
+        self, picture: StoredRecord, others: Mapping[str, StoredRecord]
     ) -> EnclosedPicture | str:
         """Describe a picture to enclose, or return the reason why it cannot be sent along with `others`."""
         file = picture.record
-        me = self._people.view.me
-        if team and file.audience == team:
-            is_own = await self._store.read(lambda db: is_sole_writer(db, file, me))
-        else:
-            is_own = await self._store.read(lambda db: is_own_work(db, file.item_id, me))
-        if not is_own:
+        if not await self._store.read(lambda db: is_own_work(db, file.item_id, self._people.view.me)):
             return "it belongs to a team or another person"
         sizes = {stored.rowid: picture_size(stored.record) or 0 for stored in (picture, *others.values())}
         if len(sizes) > MAX_PICTURES or sum(sizes.values()) > MAX_TOTAL_PICTURE_BYTES:

@@ -45,7 +45,7 @@ from pknd.items.references import find_with_state
 from pknd.items.remarks.answer_links import can_link
 from pknd.items.remarks.onward import read_other_side
 from pknd.items.remarks.service import RemarkService, validate_text
-from pknd.items.versions.authorship import is_own_team_page
+from pknd.items.versions.authorship import came_from_file, is_own_team_page
 from pknd.items.versions.history import identify_person
 from pknd.questions.public_names import public_name
 from pknd.questions.statuses import report_draft
@@ -124,14 +124,11 @@ class Referrals:
         if referral:
             can_enclose_note = can_enclose_note and body_of(record).relays and not problem
         best_pages = guesses.team_pages[:_MAX_SUGGESTED_NOTES]
-        # A link is better than a copy, where all readers can open it.
-        pages_to_send = [
-            page
-            for page in best_pages
-            if can_enclose_note and not can_link(db, view, record, page) and is_own_team_page(db, page, view)
-        ]
-        notes = describe_own([*guesses.own_notes, *pages_to_send])
-        team_pages = describe_own([page for page in best_pages if page not in pages_to_send])
+        own_texts = list(guesses.own_notes)
+        if can_enclose_note:
+            own_texts += (page for page in best_pages if _may_propose_copy(db, view, record, page))
+        notes = describe_own(own_texts)
+        team_pages = describe_own([page for page in best_pages if page not in own_texts[: len(notes)]])
         if referral is None:
             forwarding_info = self._describe_forwarding(db, view, question, owner, guesses.people)
             return replace(
@@ -313,6 +310,13 @@ def _choose_experts(
 
 def _as_contributors(view: PeopleView, people: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
     return tuple(Contributor(*identify_person(view, person), own=False) for person in people if person)
+
+
+def _may_propose_copy(db: sqlite3.Connection, view: PeopleView, question: Record, page: Record) -> bool:
+    """Tell whether to propose sending a team's page: it is surely the user's, and a link would not do."""
+    if can_link(db, view, question, page) or not is_own_team_page(db, page, view):
+        return False
+    return not came_from_file(db, page, view.me)
 
 
 def _as_matching_note(note: Record, writer: AuthorId) -> MatchingNote:

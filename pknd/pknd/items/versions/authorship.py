@@ -12,6 +12,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.states import current_version, owner_of
 from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.sources.source_files import path_of
 
 _MAX_EXCERPT_CHAIN_LENGTH = 8
 """Longest chain of cuttings (items made from a part of another item) that is followed to its origin."""
@@ -42,16 +43,20 @@ def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
 
 
 def is_own_team_page(db: sqlite3.Connection, version: Record, view: PeopleView) -> bool:
-    """Tell whether a version is of a text in one of the user's teams, which she alone wrote."""
+    """Tell whether a version is of a text in one of the user's teams, which shows no other writer.
+
+    A file that she imported may still be anybody's, which only she can tell.
+    """
     if version.kind not in ("note", "page") or version.audience not in view.circles:
         return False
     body = body_of(version)
     media_type = body.payload.type if body.payload else None
     mail_sender = sender_of(version.extra.get(MAIL_FIELD), body.excerpt, media_type)
-    return mail_sender is None and is_sole_writer(db, version, view.me)
+    writers = find_other_writers(db, [version.id], view.me, files_are_own=True)
+    has_other_writer = mail_sender is not None or writers.people or writers.has_unknown
+    return owner_of(db, version.item_id) == view.me and not has_other_writer
 
 
-def is_sole_writer(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
-    """Tell whether no other person's words have gone into an item, as far as its records show."""
-    writers = find_other_writers(db, [version.id], me, files_are_own=True)
-    return owner_of(db, version.item_id) == me and not writers.people and not writers.has_unknown
+def came_from_file(db: sqlite3.Connection, page: Record, me: AuthorId) -> bool:
+    """Tell whether an own team page was imported. Its records show that only for a large import."""
+    return path_of(db, page.item_id) is not None or find_other_writers(db, [page.id], me).has_unknown

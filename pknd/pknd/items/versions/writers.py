@@ -19,6 +19,8 @@ from pknd.items.versions.suggestions import decisions_on
 from pknd.storage.store.records.deleting.drops import drops_of
 from pknd.storage.store.records.items.other_writers import OtherWriters, stored_other_writers
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
+from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS, is_export_entry
+from pknd.storage.store.sources.source_files import path_of
 
 _UNKNOWN = OtherWriters(has_unknown=True)
 _MAX_SOURCES = 64
@@ -30,7 +32,7 @@ def find_other_writers(
 ) -> OtherWriters:
     """Find who else wrote in the `sources`: items, versions or suggestions. A version counts as its item.
 
-    With `files_are_own`, a file that the user uploaded or imported into a team counts as her writing.
+    With `files_are_own`, a text that the user imported counts as hers, unless it came from an export.
     """
     writers = OtherWriters()
     pending = list(sources)
@@ -62,7 +64,8 @@ def _examine_item(
     versions = _versions_behind_text(stored_versions(db, item))
     ids = {version.record.id for version in versions}
     has_gaps = item not in ids or any(not ids.issuperset(version.record.replaces) for version in versions)
-    writers = OtherWriters(has_unknown=has_gaps or bool(drops_of(db, item)))
+    is_exported = files_are_own and _is_from_export(db, item)
+    writers = OtherWriters(has_unknown=has_gaps or is_exported or bool(drops_of(db, item)))
     suggestions = _accepted_suggestions(db, item)
     sources = set(suggestions.values())
     examined_sources = set[Cid]()
@@ -70,8 +73,8 @@ def _examine_item(
         record = version.record
         body = body_of(record)
         people = frozenset(authors_of(record)) - {me}
-        may_be_foreign = _has_foreign_origin(record) or (_is_from_file(record) and not files_are_own)
-        writers |= OtherWriters(people, is_by_assistant(record), record.author == me and may_be_foreign)
+        is_foreign = _has_foreign_origin(record, me, files_are_own=files_are_own)
+        writers |= OtherWriters(people, is_by_assistant(record), is_foreign)
         origins = {*body.was, *filter(None, [body.derived_from])}
         if record.id in suggestions:
             origins.add(suggestions[record.id])
@@ -80,9 +83,7 @@ def _examine_item(
             continue
         named_writers = stored_other_writers(db, version.rowid)
         if named_writers or record.extra[OTHERS_FIELD] is False:
-            # A file that got new readers has an unknown writer only because it is a file.
-            is_moved_file = files_are_own and record.kind == "file" and bool(body.was)
-            writers |= OtherWriters(named_writers.people) if is_moved_file else named_writers
+            writers |= named_writers
             examined_sources |= origins
         else:
             # Another computer of the user's wrote it, and has the names.
@@ -109,16 +110,20 @@ def _versions_behind_text(versions: Sequence[StoredRecord]) -> list[StoredRecord
     return used
 
 
-def _is_from_file(version: Record) -> bool:
-    """Tell whether a version is a file or a team's import, of which pkn cannot know the writer."""
-    is_team_import = BATCH_FIELD in version.extra and name_in(version.audience or "") is not None
-    return version.kind == "file" or is_team_import
+def _is_from_export(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether this computer converted an item from the export of another program, or of a team."""
+    path = path_of(db, item)
+    return path is not None and is_export_entry(path) and path.parent not in ZIPPED_FOLDERS
 
 
-def _has_foreign_origin(version: Record) -> bool:
-    """Tell whether a version's author only stored it, so that its words may be anybody's."""
+def _has_foreign_origin(version: Record, me: AuthorId, *, files_are_own: bool) -> bool:
+    """Tell whether the user only stored a version, whose words may be anybody's."""
+    if version.author != me:
+        return False
     body = body_of(version)
+    is_team_import = BATCH_FIELD in version.extra and name_in(version.audience or "") is not None
     is_passed_on = body.speaker is not None or body.referral is not None
     is_from_web = has_page(version) or body.feed is not None
     is_rescued = RESCUED_FIELD in version.extra or body.annex is not None
-    return is_passed_on or is_from_web or is_rescued
+    is_from_file = version.kind == "file" or (is_team_import and not files_are_own)
+    return is_from_file or is_passed_on or is_from_web or is_rescued
