@@ -26,8 +26,8 @@ def recognition_line(state: RecognitionState | None) -> str:
         )
     if state.absent:
         parts.append(f"{state.absent:,} not on this computer yet")
-    if state.left_out:
-        parts.append(f"{count(state.left_out, 'recording')} left out since speech_model is off")
+    if state.speech_off:
+        parts.append("recordings left out since speech_model is off")
     return ", ".join(parts)
 
 

@@ -57,8 +57,8 @@ class RecognitionState:
     failed: tuple[UnrecognisedFile, ...] = ()
     empty: int = 0
     offered: int = 0
-    left_out: int = 0
-    """Internal: the recordings that are not recognised, since `speech_model` is off. `total` lacks them."""
+    speech_off: bool = False
+    """Internal: whether `speech_model` is off, so that no number counts recordings."""
 
 
 @dataclass(frozen=True, slots=True)

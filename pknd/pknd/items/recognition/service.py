@@ -143,7 +143,7 @@ class RecognitionService:
             failed_files,
             wordless_file_count,
             rerun_offer_count,
-            await self._env.store.read(lambda db: queue.count_left_out_recordings(db, scope)),
+            speech_off=not scope.speech,
         )
 
     def _list_recognition_obstacles(self) -> tuple[Obstacle, ...]:

@@ -47,7 +47,7 @@ def test_with_off_a_recording_neither_waits_nor_is_a_fault(tmp_path: Path) -> No
         status = anna.pkn("status")
         assert (status["recognition"]["total"], status["recognition"]["failures"]) == (0, 0)
         assert not [alert for alert in status["alerts"] if "record" in alert["text"]]
-        assert "1 recording left out since speech_model is off" in anna.run("status").stdout
+        assert "recordings left out since speech_model is off" in anna.run("status").stdout
         assert "speech_model" in anna.run("config", "recognise-again", item).stderr
 
 

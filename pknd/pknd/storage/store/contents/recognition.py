@@ -246,14 +246,6 @@ def count_progress(db: sqlite3.Connection, scope: RecognitionScope) -> list[int]
     )
 
 
-def count_left_out_recordings(db: sqlite3.Connection, scope: RecognitionScope) -> int:
-    """Count the recordings that would be recognised if the scope included speech."""
-    if scope.speech:
-        return 0
-    query = f"SELECT count(*) {_FROM_QUEUE_SQL} AND NOT is_done AND recognition.kind = '{SPEECH}'"
-    return int(db.execute(query, scope._replace(speech=True).sql_parameters).fetchone()[0])
-
-
 def list_problems(db: sqlite3.Connection, scope: RecognitionScope) -> list[tuple[int, str]]:
     """List (row, problem) for the finished files whose recognition had a problem, newest first."""
     query = f"SELECT record.rowid, problem {_FROM_QUEUE_SQL} AND is_done AND problem NOT NULL ORDER BY 1 DESC"
