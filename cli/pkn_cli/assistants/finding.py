@@ -168,5 +168,7 @@ def _list_hints(result: QueryResult) -> Iterator[str]:
         yield "notes are still arriving; ask again in a moment"
     yield from result.gaps()
     if result.askable and not result.has_good_hit():
-        command = shell_command("pkn ask {}", proposed_question(result) or "QUESTION")
+        command = shell_command(
+            "pkn ask {} --to {}", proposed_question(result) or "QUESTION", result.askable[0]
+        )
         yield f"if no note answers, the user can ask people: {command}"

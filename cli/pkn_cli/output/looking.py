@@ -16,7 +16,6 @@ from pkn_cli.output.wrapping import print_below, wrap_for_stream
 from pkn_protocol.control.looking import OngoingSearch, SearchNews
 from pkn_protocol.control.query import QueryResult
 from pkn_protocol.naming import name_go_between
-from pkn_protocol.search.typed_query import as_text, read_query
 
 
 def describe_state(search: OngoingSearch) -> str:
@@ -57,8 +56,8 @@ def print_search_news(line: SearchNews, number: str = "") -> None:
         print_below(sanitized(search.never_asked()), number)
     if not (item or search.found):
         audience = search.filters.circle
-        question = read_query(as_text(search.query)).shared_words or "QUESTION"
-        ask = typed("ask {} --to {}", question, audience) if audience else typed("ask {}", question)
+        # `proposed_question` judges her words by the hits, and this line has none.
+        ask = typed("ask QUESTION --to {}", audience) if audience else typed("ask QUESTION")
         step = f"to ask people instead: {ask}"
     print_below(step, number)
 

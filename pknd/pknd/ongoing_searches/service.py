@@ -199,6 +199,9 @@ class OngoingSearches:
         context = QueryContext(stored_hits=[stored.record for stored in versions])
         try:
             result = await final_result(self._queries.query(request, context=context))
+            scope = search.scope_under(self._queries.default_scope)
+            recipients = self._queries.choose_recipients(scope, request.circle)
+            result = replace(result, askable=recipients.askable_audiences())
         except DomainError as error:
             # The user has left the team that was searched.
             result = QueryResult(search.words, True, 0, 0, 0, 0.0, (), hint=str(error))

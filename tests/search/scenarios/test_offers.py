@@ -58,6 +58,7 @@ def test_her_words_are_proposed_unless_they_may_be_private(anna, tmp_path, chrom
             page.get_by_role("button", name="Ask people").click()
             expect(page.get_by_label("Your question")).to_have_value(proposed)
         assert "pkn ask" not in screen(anna, "query", "Acme meeting")
+        assert read_view(anna, "/who?q=Acme").xpath("//input[@name='title']/@value") == [""]
         visit.close()
 
 
@@ -92,6 +93,9 @@ def test_the_browser_offers_them_after_the_peers_answers_and_remembers_a_no(anna
 
 
 def test_every_offer_names_the_model_that_fits_her_texts(anna):
+    for lang, model in (("de", "multilingual"), ("en-GB", "english")):
+        anna.pkn("config", "set", "lang", lang)
+        assert anna.control.call(OFFER_MODEL, ModelOfferRequest(stays=True)).model == model
     anna.pkn("team", "new", "aero")
     anna.publish("# Дача\n\nВ мае нужно починить крышу на даче и покрасить забор.\n", "--to", "aero")
     settle()

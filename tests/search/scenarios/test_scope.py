@@ -52,7 +52,8 @@ def test_the_command_and_the_library_obey_the_setting_unless_they_name_a_scope(o
     scopes = {"local": set(), "teams": {"Carla"}, "horizon": EVERYBODY}
     for setting, people in scopes.items():
         anna.pkn("config", "set", "search_scope", setting)
-        assert anna.pkn("query", '"hot glaze"')["scope"] == setting
+        result = anna.pkn("query", '"hot glaze"')
+        assert result["scope"] == setting and ("trusted" in result["askable"]) == (setting != "teams")
         assert reached() == people
         anna.control.query('"hot glaze"')
         assert reached() == people
@@ -70,7 +71,8 @@ def test_an_assistant_never_goes_further_than_its_flag_and_the_setting(office):
     for setting, flags, people in (("horizon", (), set()), ("teams", ("--ask-people",), {"Carla"})):
         anna.pkn("config", "set", "search_scope", setting)
         with assistant(anna, *flags) as helper:
-            helper.call("search", question='"hot glaze"')
+            reply = helper.call("search", question='"hot glaze"')
+        assert ("--to works" if flags else "pkn ask QUESTION --to trusted") in str(reply)
         assert reached() == people
 
 
@@ -81,6 +83,7 @@ def test_a_search_of_the_teams_keeps_looking_only_there(office):
     carla.start()
     settle(60)
     assert reached() == {"Carla"}
+    assert anna.pkn("watch", "list", "glaze")["result"]["askable"] == ["works"]
 
 
 @pytest.mark.parametrize(("setting", "people"), [("local", set()), ("teams", {"Carla"})])

@@ -59,5 +59,6 @@ class ModelOffers:
         await self._store.write(lambda db: MODELS_OFFERED.put(db, value=True))
 
     async def suggest_model(self) -> str:
-        """Name the model that suits the languages of the local texts."""
-        return "english" if await self._store.read(is_mostly_english) else "multilingual"
+        """Name the model that suits the languages of the local texts, or else the setting `lang`."""
+        is_english = await self._store.read(lambda db: is_mostly_english(db, self._config.config.lang))
+        return "english" if is_english else "multilingual"

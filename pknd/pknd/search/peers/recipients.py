@@ -114,13 +114,13 @@ class Recipients:
     def askable_audiences(self) -> tuple[str, ...]:
         """Name the audiences that the user could ask a question.
 
-        A search within one audience offers only that audience.
+        A search within one audience offers only that audience, and one within the teams leaves out friends.
         """
         view = self._view
         groups: list[str] = []
         people: set[AuthorId] = set()
         for audience in self._searched_audiences():
-            if not view.readers(audience):
+            if not view.readers(audience) or (audience == TRUSTED and self._scope is Scope.TEAMS):
                 continue
             team = view.circles.get(audience)
             if audience in view.teams_of_two:

@@ -376,9 +376,8 @@ async def _show_experts(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     experts = await context.search.expert_search.find_experts(WhoRequest(request.query.get("q", "")))
     typed = read_query(experts.query)
-    askable = context.search.queries.choose_recipients(
-        Scope.LOCAL, typed.required("team")
-    ).askable_audiences()
+    queries = context.search.queries
+    askable = queries.choose_recipients(queries.default_scope, typed.required("team")).askable_audiences()
     known_people = await context.known_people()
     choices = audience_choices(askable, known_people)
     return context.render(
