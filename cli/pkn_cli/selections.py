@@ -39,7 +39,7 @@ filter_option = click.option(
     "conditions",
     multiple=True,
     metavar="FILTER",
-    help="Select all items that pkn list --filter finds, such as tag:old; repeatable.",
+    help="Select by a filter of pkn query, such as tag:old; folder: takes no title here. Repeatable.",
 )
 
 

@@ -58,7 +58,7 @@ def build_saved_watch(
     return SavedWatch(
         name="",
         query=request.query,
-        filters=replace(item_filter, now=0, sections=(), folder_titles=(), folder=item_filter.folder or None),
+        filters=replace(item_filter, now=0, sections=(), folder=item_filter.folder or None),
         made=now,
         after=last_arrival_seq(db),
         sections=request.sections and item_filter.audience is not None,

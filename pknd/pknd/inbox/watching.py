@@ -8,7 +8,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import MAX_WATCHED, Watched, WatchedRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import AuthorId, cid_text, did_key, parse_cid, parse_did_key
+from pkn_protocol.records.ids import cid_text, did_key, parse_cid, parse_did_key
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
@@ -32,7 +32,6 @@ from pknd.storage.store.news.watched import (
 )
 from pknd.storage.store.records.folders.folder_settings import split_path
 from pknd.storage.store.records.folders.trees import TreeReader
-from pknd.storage.store.records.folders.typed_titles import tree_reader
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.places import path_of_folder_key
 from pknd.storage.store.records.items.states import state_of
@@ -82,7 +81,7 @@ class WatchList:
         now = self._env.now()
 
         def add_watch(db: sqlite3.Connection) -> Watched:
-            target = _resolve_target(db, view, request, self._env.now())
+            target = _resolve_target(db, view, request)
             if (existing := next(iter(_find_watch_rows(db, target)), None)) is None:
                 _make_room_for_watch(db, view, now)
             row = existing or WatchedRow(target, now, is_local=True)
@@ -101,7 +100,7 @@ class WatchList:
         now = self._env.now()
 
         def remove_watch(db: sqlite3.Connection) -> Watched:
-            target = _resolve_target(db, view, request, self._env.now())
+            target = _resolve_target(db, view, request)
             if not (rows := _find_watch_rows(db, target)):
                 watched_folder = target.item and _watched_folder_above(
                     db, view, state_of(db, target.item), now
@@ -136,7 +135,7 @@ class WatchList:
         now = self._env.now()
 
         def load_status(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
-            target = _resolve_target(db, view, request, self._env.now())
+            target = _resolve_target(db, view, request)
             ancestors = [WatchTarget(None, target.tree, path) for path in trail(target.path)[:-1]]
             return is_watched(db, target), _describe_nearest_watched_folder(db, view, ancestors, now)
 
@@ -195,9 +194,7 @@ def list_watched(db: sqlite3.Connection, view: PeopleView, now: int) -> tuple[Wa
     )
 
 
-def _resolve_target(
-    db: sqlite3.Connection, view: PeopleView, request: WatchedRequest, now: int
-) -> WatchTarget:
+def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -> WatchTarget:
     """Find the page or folder that a request names. Raises DomainError if it is invalid or ambiguous."""
     item = request.item
     folder = request.folder
@@ -208,25 +205,18 @@ def _resolve_target(
     if item is not None or (circle is not None and author is not None) or request == WatchedRequest():
         raise DomainError(ErrorCode.BAD_REQUEST, "name a page, or a folder of one team or person")
     path = checked_folder(folder or TOP)
-
-    def folder_in(tree: str | AuthorId) -> WatchTarget:
-        typed = WatchTarget(None, tree if isinstance(tree, str) else did_key(tree), path)
-        if is_watched(db, typed):
-            return typed
-        return WatchTarget(None, typed.tree, tree_reader(db, tree, ItemFilter(now=now)).find_path(path))
-
     if circle is not None:
-        return folder_in(find_circle(view, circle).id)
+        return WatchTarget(None, find_circle(view, circle).id, path)
     if author is not None:
-        return folder_in(find_person(db, view, author))
-    candidates = [folder_in(circle_id) for circle_id in view.circles]
+        return WatchTarget(None, did_key(find_person(db, view, author)), path)
+    candidates = [WatchTarget(None, circle_id, path) for circle_id in view.circles]
     candidates = [
         target for target in candidates if is_watched(db, target) or has_items(db, target, also_trashed=True)
     ]
     if len(candidates) > 1:
         names = " or ".join(sorted(audience_label(view, target.tree) for target in candidates))
         raise DomainError(ErrorCode.AMBIGUOUS, f"{len(candidates)} teams have this folder", f"name {names}")
-    return candidates[0] if candidates else folder_in(view.me)
+    return candidates[0] if candidates else WatchTarget(None, did_key(view.me), path)
 
 
 def _find_watch_rows(db: sqlite3.Connection, target: WatchTarget) -> list[WatchedRow]:

@@ -141,6 +141,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.items.item_names import titles_with_prefix
 from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.properties import properties_of
@@ -1001,8 +1002,8 @@ def _build_store_filter(
     is_non_public = filters.circle == _NON_PUBLIC_FILTER
     if is_non_public:
         filters = replace(filters, circle=None)
-    item_filter = resolve_filters(db, view, filters, env.now(), {}, private_items=list_filter.private_items)
-    return replace(
+    item_filter = resolve_filters(db, view, filters, env.now(), {})
+    item_filter = replace(
         item_filter,
         audience=_NON_PUBLIC_FILTER if is_non_public else item_filter.audience,
         # Feed entries would crowd out the user's own items.
@@ -1011,7 +1012,10 @@ def _build_store_filter(
         in_transit=list_filter.attachments,
         owner=view.me if list_filter.mine and filters.author is None else None,
         one_per_item=True,
+        private_items=list_filter.private_items,
     )
+    # Scripts and commands act on the list of a folder, so that goes by its path.
+    return with_folder_titles(db, item_filter) if filters.folder is None else item_filter
 
 
 def _parse_cursor(text: str | None) -> tuple[int, int] | None:

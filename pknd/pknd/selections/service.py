@@ -161,7 +161,7 @@ class Selections:
         return TagAct(self._items, request)
 
     async def _select(self, refs: Sequence[str], conditions: Sequence[str]) -> list[ItemState]:
-        """Find the named items, or those that a list with these filters shows, the oldest first."""
+        """Find the named items, or those that filters select without folder titles, the oldest first."""
         if refs and conditions:
             raise DomainError(ErrorCode.BAD_REQUEST, "give either items or filters")
         if not all(map(str.strip, conditions)):

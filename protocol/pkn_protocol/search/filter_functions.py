@@ -34,22 +34,25 @@ class FolderTitle(NamedTuple):
 
 @word_cache(maxsize=2048)
 def is_in_folder(
-    path: str | None, folder: str, audience: str | None, owner: bytes | None, titles: str
+    path: str | None, folder: str, audience: str | None, owner: bytes | None, titles: str | None
 ) -> bool:
     """Tell whether an item's path lies in a folder. Only "/folder" must be at the top.
 
-    Each level may be called by its name or as a tree shows it. `titles` has `FolderTitle`s as JSON.
+    With `titles`, which has `FolderTitle`s as JSON, each level may also be called as a tree shows it.
     """
     wanted = comparable_path(folder)
     if wanted == TOP:
         return True
     trees = (audience, owner and owner.hex())
-    own_titles = [entry for entry in map(FolderTitle._make, json.loads(titles)) if entry.tree in trees]
+    all_titles = map(FolderTitle._make, json.loads(titles or "[]"))
+    own_titles = [entry for entry in all_titles if entry.tree in trees]
     # The ways to write the levels so far that begin `wanted`.
     beginnings = {""}
     for level in trail((path or "").rstrip("/") or TOP)[1:]:
         name = level.rpartition("/")[2]
-        labels = (name, readable_name(name), *(entry.title for entry in own_titles if entry.path == level))
+        labels = [name]
+        if titles is not None:
+            labels += [readable_name(name), *(entry.title for entry in own_titles if entry.path == level)]
         written = {beginning + comparable_path(label) for beginning in beginnings for label in labels}
         if wanted in written:
             return True

@@ -65,10 +65,20 @@ def test_a_title_names_its_folder_in_its_own_tree(anna, words, titles):
 
 def test_the_option_and_the_browser_take_a_title(anna):
     assert set(anna.titles("thirty", "--folder", "People team", "--local")) == {"Leave", "Nursing"}
-    tree = anna.pkn("list", "--team", "works", "--folder", "people team/Ärzte")
-    assert [entry["title"] for entry in tree["entries"]] == ["Nursing"]
-    assert anna.pkn("watch", "--folder", "People team")["folder"] == "/hr"
     assert "Nursing" in read_view(anna, "/search?q=thirty folder:Ärzte").text_content()
+
+
+@pytest.mark.parametrize("act", [("retract",), ("move", "--to", "public"), ("tag", "old")])
+def test_an_act_selects_by_paths_alone(anna, act):
+    def plan(folder):
+        return anna.run(*act, "--filter", f'folder:"{folder}"', "--dry-run", "--json").stdout
+
+    assert "Norms" in plan("Team-Norms") and "Nursing" in plan("hr")
+    assert "Norms" not in plan("Team norms") and "Nursing" not in plan("People team")
+
+
+def test_a_front_page_is_not_taken_for_its_folder(anna):
+    assert len(anna.pkn("move", "Ovens", "Bakery plans", "--to", "works", "--dry-run")["changed"]) == 2
 
 
 def test_an_assistant_cannot_guess_a_private_title(anna):
@@ -76,7 +86,6 @@ def test_an_assistant_cannot_guess_a_private_title(anna):
         with assistant(anna, *flags) as client:
             for question in ("thirty folder:Divorce", "folder:Divorce"):
                 assert [note["title"] for note in client.call("search", question=question)["notes"]] == titles
-            assert client.attempt("list_collection", folder="Divorce").is_error != bool(titles)
             assert len(client.call("search", question='thirty folder:"People team"')["notes"]) == 2
 
 

@@ -50,6 +50,7 @@ from pknd.storage.store.records.folders.trees import (
     lists_in_use,
     sort_children,
 )
+from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.items.places import name_sort_key, place_of
 
 _TREE_CHANGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
@@ -176,12 +177,11 @@ class Collections:
         With `include_circles`, the user's own tree includes the items that the user created in circles. The
         web interface turns that off, and shows such items only in the circle's tree.
         """
-        typed_folder = checked_folder(request.folder)
+        root_folder = checked_folder(request.folder)
+        top_depth = len(names_in(root_folder))
 
         def read_tree(db: sqlite3.Connection) -> Tree:
             reader = self._tree_reader(db, request, include_circles=include_circles)
-            root_folder = reader.find_path(typed_folder)
-            top_depth = len(names_in(root_folder))
             counts = reader.item_counts(root_folder)
             totals = Counter[str]()
             if not counts and root_folder != TOP:
@@ -412,8 +412,7 @@ class Collections:
         view = self._publisher.people
         # The author and the folder choose the tree and the place in it.
         filters = replace(Filters.of(request), author=None, folder=None)
-        private_items = request.private_items if request.private else PrivateItems.NONE
-        record_filter = resolve_filters(db, view, filters, self._env.now(), {}, private_items=private_items)
+        record_filter = resolve_filters(db, view, filters, self._env.now(), {})
         audience = record_filter.audience
         owner = None if audience in view.circles else view.me
         if request.author is not None:
@@ -421,9 +420,10 @@ class Collections:
         excluded_circles = (
             view.circles if owner == view.me and audience is None and not include_circles else ()
         )
+        private_items = request.private_items if request.private else PrivateItems.NONE
         return TreeReader(
             db,
-            record_filter,
+            with_folder_titles(db, replace(record_filter, private_items=private_items)),
             owner,
             excluded_circles,
             questions_apart=questions_apart,

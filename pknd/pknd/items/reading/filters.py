@@ -10,7 +10,7 @@ from unicodedata import category
 from pkn_protocol.control.audiences import NAME_SEPARATOR
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.filters import Filters
-from pkn_protocol.control.kinds import Kind, PrivateItems
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import AuthorId, did_key, parse_did_key
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.reader_sets import is_for_named_people
@@ -25,7 +25,6 @@ from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.references import find_author
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.news.watches import SavedWatch
-from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.lookup import ItemFilter
 
 
@@ -36,8 +35,6 @@ def resolve_filters(
     now: int,
     names: Mapping[AuthorId, str],
     typed: Sequence[Condition] = (),
-    *,
-    private_items: PrivateItems = PrivateItems.ALL,
 ) -> ItemFilter:
     """Check the user's filters and those `typed` among the words, and resolve their names.
 
@@ -74,9 +71,7 @@ def resolve_filters(
         only_texts=filters.only_texts,
         conditions=tuple(further_conditions),
         now=now,
-        private_items=private_items,
     )
-    item_filter = with_folder_titles(db, item_filter)
     return with_sections(item_filter, view) if filters.sections else item_filter
 
 

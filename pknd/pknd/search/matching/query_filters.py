@@ -21,6 +21,7 @@ from pknd.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.deleting.retract import retraction_against, retraction_of
+from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.items.own_trash import withdrawal_of
 from pknd.storage.store.records.lookup import ItemFilter
 
@@ -41,9 +42,8 @@ def build_filter(
     names: Mapping[AuthorId, str],
 ) -> ItemFilter:
     """Resolve all filters of a query. `names` has the authors of recent results. Raises DomainError."""
-    return resolve_filters(
-        db, view, Filters.of(request), now, names, typed.conditions, private_items=request.private_items
-    )
+    item_filter = resolve_filters(db, view, Filters.of(request), now, names, typed.conditions)
+    return with_folder_titles(db, replace(item_filter, private_items=request.private_items))
 
 
 def parse_words(

@@ -75,10 +75,10 @@ def received_facts(alias: str) -> Facts:
     }
 
 
-def title_facts(alias: str, titles: Sequence[FolderTitle]) -> Facts:
+def title_facts(alias: str, titles: Sequence[FolderTitle] | None) -> Facts:
     """Return the facts by which a folder's title is matched. An item's owner tells in whose tree it lies."""
     if not titles:
-        return {"owner": "NULL", "folder_titles": "'[]'"}
+        return {"owner": "NULL", "folder_titles": "NULL" if titles is None else "'[]'"}
     # In hex, no title can be taken for SQL or for a parameter.
     literal = f"CAST(x'{json.dumps(titles).encode().hex()}' AS TEXT)"
     return {"owner": f"coalesce({_state_sql(alias, 'owner')}, {alias}.author)", "folder_titles": literal}

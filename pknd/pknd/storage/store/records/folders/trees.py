@@ -13,7 +13,6 @@ from pkn_protocol.records.folder_names import comparable_name, readable_name
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.search.filter_functions import comparable_path
 from pkn_protocol.sync.facts import PUBLIC_SCOPE
 from pknd.storage.store.records.folders.folder_settings import (
     OWN_TREE,
@@ -215,20 +214,6 @@ class TreeReader:
         return (
             Folder(TOP) if path == TOP else self._with_shown_title(Folder(path, setting.title, setting.rank))
         )
-
-    def find_path(self, typed: str) -> str:
-        """Return the path of the folder that is typed with titles in place of names, or else `typed`."""
-        if typed == TOP or self.has_items_in(typed):
-            return typed
-        return next(self._paths_called(TOP, comparable_path(typed)), typed)
-
-    def _paths_called(self, parent: str, wanted: str) -> Iterator[str]:
-        for folder in self.folders(parent):
-            for label in dict.fromkeys(map(comparable_path, (folder.name, folder.label))):
-                if wanted == label:
-                    yield folder.path
-                elif wanted.startswith(f"{label}/"):
-                    yield from self._paths_called(folder.path, wanted.removeprefix(label))
 
     def has_items_in(self, folder: str) -> bool:
         """Tell whether any item is in or below a folder."""

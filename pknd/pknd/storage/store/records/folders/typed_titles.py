@@ -15,7 +15,10 @@ from pknd.storage.store.settings import OWNER
 
 
 def with_folder_titles(db: sqlite3.Connection, item_filter: ItemFilter) -> ItemFilter:
-    """Give a filter the titles that it names, as the trees show them now to a reader with its rights."""
+    """Give a filter the titles that it names, as the trees show them now to a reader with its rights.
+
+    Any colleague can set a title, so this is only for finding items, and never for acting on them.
+    """
     typed = [value for entry in item_filter.conditions if entry.name == "folder" for value in entry.values]
     if item_filter.folder:
         typed.append(item_filter.folder)
@@ -27,12 +30,12 @@ def with_folder_titles(db: sqlite3.Connection, item_filter: ItemFilter) -> ItemF
     for tree, path, title in dict.fromkeys(_possible_titles(db)):
         if path == TOP or f"{comparable_path(title)}/" not in typed_paths:
             continue
-        if tree_reader(db, tree, visible).folder(path).title == title:
+        if _tree_reader(db, tree, visible).folder(path).title == title:
             titles.append(FolderTitle(tree if isinstance(tree, str) else tree.hex(), path, title))
     return replace(item_filter, folder_titles=tuple(titles))
 
 
-def tree_reader(db: sqlite3.Connection, tree: str | AuthorId, item_filter: ItemFilter) -> TreeReader:
+def _tree_reader(db: sqlite3.Connection, tree: str | AuthorId, item_filter: ItemFilter) -> TreeReader:
     """Make a reader of a circle's or a person's tree."""
     if isinstance(tree, str):
         return TreeReader(db, replace(item_filter, audience=tree), None)
