@@ -26,8 +26,8 @@ from pknd.storage.store.contents.blocks import adopt_block_files, get_block
 from pknd.storage.store.contents.damaged_blocks import forget_blocks, list_lost_files
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.engine.connections import configure_for_queries
 from pknd.storage.store.engine.database import read_only_uri
-from pknd.storage.store.engine.functions import add_functions
 from pknd.storage.store.settings import LEFT_OUT_CONTENT, LOST_CONTENT
 
 
@@ -45,7 +45,7 @@ def settle_contents(new_home: Home, old_home: Home, me: AuthorId, progress: Prog
         closing(sqlite3.connect(new_home.database, isolation_level=None)) as db,
         closing(_ReplacedHome(old_home)) as replaced,
     ):
-        add_functions(db)
+        configure_for_queries(db)
         db.execute("PRAGMA temp_store = MEMORY")
         db.execute("PRAGMA secure_delete = ON")
         db.execute("BEGIN IMMEDIATE")

@@ -14,8 +14,8 @@ from pknd.base import (
     machine,  # noqa: TID251 - for programs that have no environment
 )
 from pknd.storage.store.engine.backups import make_backup, newest_backup_up_to
+from pknd.storage.store.engine.connections import configure_for_queries
 from pknd.storage.store.engine.corruption import check_integrity
-from pknd.storage.store.engine.functions import add_functions
 from pknd.storage.store.engine.migration import MIGRATIONS, count_applied_migrations, create_schema, migrate
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
@@ -77,7 +77,7 @@ def open_database(
             path.touch(mode=0o600)
         connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
         try:
-            add_functions(connection)
+            configure_for_queries(connection)
             _configure_and_migrate(connection, path, now())
         except BaseException:
             connection.close()

@@ -9,8 +9,8 @@ from contextvars import copy_context
 from functools import partial
 from pathlib import Path
 
+from pknd.storage.store.engine.connections import configure_for_queries
 from pknd.storage.store.engine.corruption import CorruptionState
-from pknd.storage.store.engine.functions import add_functions
 from pknd.storage.store.errors import StoreReplaced
 
 READER_THREADS = 2
@@ -32,7 +32,7 @@ def open_reader(path: Path) -> sqlite3.Connection:
         connection.execute(f"PRAGMA cache_size = -{_READER_CACHE_KIB}")
         connection.execute("PRAGMA temp_store = MEMORY")
         connection.execute("PRAGMA query_only = ON")
-        add_functions(connection)
+        configure_for_queries(connection)
     except sqlite3.Error:  # a damaged schema
         connection.close()
         raise
