@@ -27,7 +27,7 @@ from pknd.base.disk import (
 from pknd.base.errors import DomainError
 from pknd.exporting.contents import ContentFetcher
 from pknd.exporting.last_copies import is_last_copy_bundle
-from pknd.exporting.layout import ExportedItem, describe_item, select_versions
+from pknd.exporting.layout import ExportedItem, describe_item, select_rows
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.items.contents.reader import ContentReader
@@ -121,13 +121,11 @@ class BundleExport:
             request.path, request.everybody, request.author, request.tags, request.kind
         )
         rows = []
-        for version in select_versions(db, export_request, self._people.view, now=self._env.now()):
-            if (version.scope and version.scope not in scopes) or past_among(db, [version.record.id]):
+        for row in select_rows(db, export_request, self._people.view, now=self._env.now()):
+            if (row.scope and row.scope not in scopes) or past_among(db, [row.id]):
                 continue
-            if request.since is None or outgoing_records_of(
-                db, version.record.item_id, scopes=scopes, since=request.since
-            ):
-                rows.append(version.rowid)
+            if request.since is None or outgoing_records_of(db, row.item, scopes=scopes, since=request.since):
+                rows.append(row.rowid)
         return rows[::-1]
 
 

@@ -8,7 +8,7 @@ import asyncio
 import os
 import stat
 import threading
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Container, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from hashlib import sha256
@@ -132,14 +132,13 @@ class ExportFolder:
                 self.root / path, replace(manifest_entry, digest=digest)
             )
 
-    def last_copy_paths(self) -> set[str]:
+    def last_copy_paths(self, skipped: Container[str]) -> set[str]:
         """Find the previous export's files that may be the last remaining copy of their item.
 
-        No other item may be given one of these paths.
+        No other item may be given one of these paths. The `skipped` ones are not examined.
         """
-        return {
-            path for path in self._previous_files if (self.root / path).exists() and self._is_last_copy(path)
-        }
+        paths = (path for path in self._previous_files if path not in skipped)
+        return {path for path in paths if (self.root / path).exists() and self._is_last_copy(path)}
 
     def has_generated_file(self, path: str) -> bool:
         """Tell whether the previous export wrote this file, and the file belongs to no item.

@@ -30,14 +30,20 @@ from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.places import Place, place_of
 from pknd.storage.store.records.items.states import current_version, state_of
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items, stored_versions
+from pknd.storage.store.records.lookup import (
+    ItemFilter,
+    ItemRow,
+    StoredRecord,
+    get_by_rowid,
+    list_item_rows,
+    stored_versions,
+)
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import Source, all_sources
 
 MARKDOWN = "text/markdown"
-_BATCH_SIZE = 1000
 _CO_WRITTEN_MESSAGE = "another person began it, so it is only in an export of everybody's pages"
 
 
@@ -82,7 +88,23 @@ def select_versions(
     audience: str | None = None,
     accepts: Callable[[StoredRecord], bool] = lambda _: True,
 ) -> Iterator[StoredRecord]:
-    """Yield one current version of each item that a request selects.
+    """Yield the versions of `select_rows`."""
+    rows = select_rows(db, request, view, now=now, audience=audience, accepts=accepts)
+    return (version for row in rows if (version := get_by_rowid(db, row.rowid)))
+
+
+def select_rows(
+    db: sqlite3.Connection,
+    request: ExportRequest,
+    view: PeopleView,
+    *,
+    now: int,
+    audience: str | None = None,
+    accepts: Callable[[StoredRecord], bool] = lambda _: True,
+) -> Iterator[ItemRow]:
+    """Yield the row of one current version of each item that a request selects.
+
+    Hardly any record is decoded. A large export outgrows the cache of records, so each pass would pay anew.
 
     A request for one person's items selects the items that the person owns.
 
@@ -98,30 +120,18 @@ def select_versions(
     item_filter = ItemFilter(
         clean_tags(request.tags), None, request.kind, request.since, audience, now, in_transit=True
     )
-    seen_items = set[Cid]()
-    for version in _iter_matching(db, replace(item_filter, owner=person, one_per_item=True)):
-        seen_items.add(version.record.item_id)
-        yield version
+    rows = list_item_rows(db, replace(item_filter, owner=person, one_per_item=True))
+    yield from rows
+    if person is None and not item_filter.tags:
+        return
     # Any current version may have the tag or the author.
-    for version in (
-        _iter_matching(db, replace(item_filter, author=person))
-        if person is not None or item_filter.tags
-        else ()
-    ):
-        if (item := version.record.item_id) not in seen_items and (
-            latest_version := current_version(db, item)
-        ) is not None:
-            seen_items.add(item)
-            state = state_of(db, item)
-            if request.author is not None or person in (None, state.creator) or accepts(latest_version):
-                yield latest_version
-
-
-def _iter_matching(db: sqlite3.Connection, item_filter: ItemFilter) -> Iterator[StoredRecord]:
-    before: tuple[int, int] | None = None
-    while batch := list_items(db, item_filter, limit=_BATCH_SIZE, before=before):
-        yield from batch
-        before = (batch[-1].record.time, batch[-1].rowid)
+    seen_items = {row.item for row in rows}
+    for row in list_item_rows(db, replace(item_filter, author=person)):
+        if row.item in seen_items or (current := current_version(db, row.item)) is None:
+            continue
+        seen_items.add(row.item)
+        if request.author is not None or person in (None, state_of(db, row.item).creator) or accepts(current):
+            yield ItemRow(current.rowid, current.record.id, row.item, current.scope)
 
 
 class CoWrittenFilter:
@@ -180,7 +190,7 @@ def build_layout(
     items: Iterator[StoredRecord],
     view: PeopleView,
     previous_paths: Mapping[Cid, str],
-    last_copies: set[str],
+    find_last_copies: Callable[[Container[str]], set[str]],
 ) -> ExportLayout:
     """Give each item a path in the export.
 
@@ -190,8 +200,8 @@ def build_layout(
 
     An item keeps its path from `previous_paths`, unless the item has another name now.
 
-    `last_copies` has the paths of files that may be the last copy of their item. No other item gets such a
-    path.
+    `find_last_copies` gives the paths of files that may be the last copy of their item, apart from those that
+    it is given. No other item gets such a path.
     """
     sources = {source.item: source for source in all_sources(db)}
     roots = outermost_folders(import_roots(db))
@@ -211,9 +221,8 @@ def build_layout(
         for cid, path in previous_paths.items()
         if cid not in preferred_paths and _has_current_version(db, cid)
     ]
-    for path in sorted(
-        {*retained_paths, *(last_copies - {previous_paths.get(cid) for cid in preferred_paths})}
-    ):
+    selected_paths = {path for cid, path in previous_paths.items() if cid in preferred_paths}
+    for path in sorted({*retained_paths, *find_last_copies(selected_paths)}):
         allocator.allocate(path)
     # Oldest first, so that the newer of two items with one name gets the number.
     exported_items.sort(key=lambda exported: (exported.time, exported.item))

@@ -93,10 +93,9 @@ class MarkdownExport:
         if folder.has_generated_file(INDEX_NAME):
             problem = f"{request.path} holds a team's export, whose readers would get your private notes"
             raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
-        last_copies = await asyncio.to_thread(folder.last_copy_paths)
         co_written = CoWrittenFilter(folder.previous_paths)
         layout = await asyncio.to_thread(
-            store.read_blocking, partial(self._build_layout, request, view, folder, last_copies, co_written)
+            store.read_blocking, partial(self._build_layout, request, view, folder, co_written)
         )
         items = list(layout.items.values())
         fetcher = ContentFetcher(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
@@ -114,7 +113,6 @@ class MarkdownExport:
         request: ExportRequest,
         view: PeopleView,
         folder: ExportFolder,
-        last_copies: set[str],
         co_written: CoWrittenFilter,
         db: sqlite3.Connection,
     ) -> ExportLayout:
@@ -124,7 +122,7 @@ class MarkdownExport:
             for version in select_versions(db, request, view, now=self._env.now(), accepts=co_written.accepts)
             if version.record.expires is None or not is_feed_entry(db, version)
         )
-        layout = build_layout(db, selected_versions, view, folder.previous_paths, last_copies)
+        layout = build_layout(db, selected_versions, view, folder.previous_paths, folder.last_copy_paths)
         for path in layout.retained_paths:
             folder.keep_previous(path)
         return layout

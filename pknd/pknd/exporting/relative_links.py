@@ -8,7 +8,7 @@ import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote, unquote
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 from pknd.items.links.targets import item_id_in_link
@@ -51,7 +51,9 @@ def with_relative_links(
     parts = []
     position = 0
     linked_items = set[Cid]()
-    for link in find_links(text):
+    # Most texts link to no item, and finding links means parsing the Markdown.
+    may_link = item_by_link or any(cid_text(target.item) in text for target in targets)
+    for link in find_links(text) if may_link else ():
         item = item_id_in_link(link.target) or item_by_link.get(link.target)
         found = None if item is None else by_item.get(item)
         if found is None:
