@@ -34,7 +34,8 @@ from pknd.base.disk import (
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.exporting.feed_labels import FeedLabel
-from pknd.exporting.feed_media import FeedMediaFolder, media_file_name, media_folder_of
+from pknd.exporting.feed_media import FeedMediaFolder, media_folder_of
+from pknd.exporting.feed_media_files import media_file_name
 from pknd.exporting.feed_writer import FeedWriter, is_allowed_in_feed
 from pknd.exporting.folder import ExportFolder
 from pknd.exporting.last_copies import (

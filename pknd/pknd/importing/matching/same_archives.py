@@ -9,9 +9,10 @@ In doubt the import creates a second item, so that nothing is lost.
 
 import re
 import sqlite3
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from enum import Enum, auto
 from functools import cache
 from itertools import count
 
@@ -45,44 +46,62 @@ def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExpor
     """
     assigned_keys: set[str] = set()
     for export in exports:
-        if export.output.key_namespace is None:
+        if (namespace := export.output.key_namespace) is None:
             continue
         keys = export.output.keys
-        namespace_hash = make_import_key(export.output.key_namespace)[:_HASH_CHARS]
-        entry_keys, folder_prefix = (
-            set(keys.values()),
-            f"{namespace_hash}-{make_import_key(str(export.file.parent))[:_HASH_CHARS]}",
+        archive = next(
+            name
+            for name in _rank_archive_names(db, export, make_import_key(namespace)[:_HASH_CHARS])
+            if assigned_keys.isdisjoint(_join_key(name, key) for key in keys.values())
         )
-        earlier = defaultdict[str, dict[str, Source]](dict)
-        for source in sources_below(db, export.stable_root):
-            archive, _, key = source.path.stem.rpartition("-")
-            if archive.startswith(namespace_hash) or (archive == _LEGACY_ARCHIVE_NAME and key in entry_keys):
-                notes = earlier[archive]
-                if source.path.suffix in _PAGE_SUFFIXES:
-                    notes[key] = source
-        matcher = _ArchiveMatcher(db, export)
-        scores = [
-            (score, archive.startswith(folder_prefix), archive)
-            for archive, notes in earlier.items()
-            if (
-                score := matcher.similarity(
-                    notes, is_same_folder=archive == _LEGACY_ARCHIVE_NAME or archive.startswith(folder_prefix)
-                )
-            )
-        ]
-        unused = (name for number in count() if (name := f"{folder_prefix}{number}") not in earlier)
-        for names in ([scored[2] for scored in sorted(scores, reverse=True)], unused):
-            free_archive_names = (
-                name for name in names if assigned_keys.isdisjoint(_join_key(name, key) for key in entry_keys)
-            )
-            if (chosen_archive := next(free_archive_names, None)) is not None:
-                keys.update({path: _join_key(chosen_archive, key) for path, key in keys.items()})
-                assigned_keys.update(keys.values())
-                break
+        keys.update({path: _join_key(archive, key) for path, key in keys.items()})
+        assigned_keys.update(keys.values())
+
+
+def _rank_archive_names(db: sqlite3.Connection, export: ConvertedExport, family: str) -> Iterator[str]:
+    """Yield the earlier archives that an export may be a copy of, likeliest first, and then unused names."""
+    folder_prefix = f"{family}-{make_import_key(str(export.file.parent))[:_HASH_CHARS]}"
+    earlier = _find_earlier_archives(db, export, family)
+    matcher = _ArchiveMatcher(db, export)
+    scored = []
+    for archive, notes in earlier.items():
+        is_in_folder = archive.startswith(folder_prefix)
+        if score := matcher.similarity(notes, is_same_folder=is_in_folder or archive == _LEGACY_ARCHIVE_NAME):
+            scored.append((score, is_in_folder, archive))
+    yield from (archive for *_, archive in sorted(scored, reverse=True))
+    yield from (name for number in count() if (name := f"{folder_prefix}{number}") not in earlier)
+
+
+def _find_earlier_archives(
+    db: sqlite3.Connection, export: ConvertedExport, family: str
+) -> dict[str, dict[str, Source]]:
+    """Return the notes of each imported archive of a family, by the archive's name and the note's key."""
+    entry_keys = set(export.output.keys.values())
+    archives: dict[str, dict[str, Source]] = {}
+    for source in sources_below(db, export.stable_root):
+        archive, _, key = source.path.stem.rpartition("-")
+        if archive.startswith(family) or (archive == _LEGACY_ARCHIVE_NAME and key in entry_keys):
+            notes = archives.setdefault(archive, {})
+            if source.path.suffix in _PAGE_SUFFIXES:
+                notes[key] = source
+    return archives
 
 
 def _join_key(archive: str, key: str) -> str:
     return f"{archive}-{key}" if archive else key
+
+
+class _Change(Enum):
+    """How a note differs from the one that had its key in an earlier archive."""
+
+    NONE = auto()
+    EDITED = auto()
+    """It has the same title, and similar words."""
+    RETITLED = auto()
+    """It has another title, and similar words. Only a wiki's keys outlast a new title."""
+    REWRITTEN = auto()
+    """It has the same title, and other words."""
+    UNRELATED = auto()
 
 
 class _ArchiveMatcher:
@@ -102,41 +121,40 @@ class _ArchiveMatcher:
         The score is 0 if more notes speak against that than for it. `is_same_folder` says that the earlier
         archive lay in the same folder as this export.
         """
-        missing = {source.file.content for key, source in earlier.items() if key not in self._notes}
-        is_wiki = self._export.format.is_wiki
-        same = similar = different = renamed = same_titles = rewritten = 0
-        for key, path in self._notes.items():
-            if key not in earlier:
-                renamed += bool(missing) and self._cached_digest_title_words(path)[0] in missing
-                continue
-            (content, title, words), (old_title, old_words) = (
-                self._cached_digest_title_words(path),
-                self._stored_digest_title_words(earlier[key]),
-            )
-            same_titles += title == old_title
-            if content == earlier[key].file.content and (words or title == old_title):
-                same += 1
-            # Notes from one template have most words in common. A wiki's ids outlast a new title.
-            elif (is_wiki or title == old_title) and (
-                2 * len(words & old_words) >= max(1, min(len(words), len(old_words)))
-            ):
-                similar += 1
-            else:
-                different += 1
-                rewritten += title == old_title
-        common_key_count = same + similar + different
-        if is_wiki:
-            # An export may have any part of a wiki, so missing pages say nothing.
-            if not (same_titles or same) and common_key_count > is_same_folder:
-                return 0
-            # Two sites may each have a page "Home".
-            matching = same + similar + rewritten / 2
-            return matching + 0.1 if matching >= different - rewritten else 0
-        replaced = max(0, min(len(earlier), len(self._notes)) - common_key_count - renamed)
-        if not same + renamed and (replaced or not is_same_folder):
+        changes = Counter(
+            self._compare(path, earlier[key]) for key, path in self._notes.items() if key in earlier
+        )
+        if self._export.format.is_wiki:
+            return _score_wiki(changes, is_same_folder=is_same_folder)
+        renamed = self._count_renamed(earlier)
+        # These notes are gone, and as many others have come.
+        replaced = max(0, min(len(earlier), len(self._notes)) - changes.total() - renamed)
+        unchanged = changes[_Change.NONE] + renamed
+        if not unchanged and (replaced or not is_same_folder):
             return 0
-        matching = same + renamed + similar
-        return matching if matching >= different + replaced * (1 if is_same_folder else 3) else 0
+        in_favour = unchanged + changes[_Change.EDITED]
+        against = changes[_Change.REWRITTEN] + changes[_Change.UNRELATED]
+        against += replaced * (1 if is_same_folder else 3)
+        return in_favour if in_favour >= against else 0
+
+    def _compare(self, path: str, earlier: Source) -> _Change:
+        content, title, words = self._cached_digest_title_words(path)
+        old_title, old_words = self._stored_title_words(earlier)
+        if content == earlier.file.content and (words or title == old_title):
+            return _Change.NONE
+        is_similar = 2 * len(words & old_words) >= max(1, min(len(words), len(old_words)))
+        if title == old_title:
+            return _Change.EDITED if is_similar else _Change.REWRITTEN
+        # Notes from one template have most words in common.
+        return _Change.RETITLED if is_similar and self._export.format.is_wiki else _Change.UNRELATED
+
+    def _count_renamed(self, earlier: Mapping[str, Source]) -> int:
+        """Count the notes with a new key that have the content of a note whose key is gone."""
+        missing = {source.file.content for key, source in earlier.items() if key not in self._notes}
+        if not missing:
+            return 0
+        new_paths = (path for key, path in self._notes.items() if key not in earlier)
+        return sum(self._cached_digest_title_words(path)[0] in missing for path in new_paths)
 
     def _read_digest_title_words(self, path: str) -> tuple[bytes | None, str, frozenset[str]]:
         with suppress(DomainError):
@@ -145,11 +163,23 @@ class _ArchiveMatcher:
             return parsed.data and digest_of_content(parsed.data), parsed.title, words
         return None, "", frozenset()
 
-    def _stored_digest_title_words(self, source: Source) -> tuple[str, frozenset[str]]:
+    def _stored_title_words(self, source: Source) -> tuple[str, frozenset[str]]:
         version = get_record(self._db, source.record) or current_version(self._db, source.item)
         if version is None or not isinstance(item := version.record.body, Item):
             return "", frozenset()
         return item.title, _word_set(item.excerpt) - _word_set(item.title)
+
+
+def _score_wiki(changes: Counter[_Change], *, is_same_folder: bool) -> float:
+    """Score by the common pages alone, since an export may have any part of a wiki."""
+    has_familiar_page = any(changes[change] for change in (_Change.NONE, _Change.EDITED, _Change.REWRITTEN))
+    if not has_familiar_page and changes.total() > (1 if is_same_folder else 0):
+        return 0
+    against = changes[_Change.UNRELATED]
+    # A title alone counts half, since two sites may each have a page "Home".
+    in_favour = changes.total() - against - changes[_Change.REWRITTEN] / 2
+    # With no common page, it is still taken for another part of the same wiki.
+    return in_favour + 0.1 if in_favour >= against else 0
 
 
 def _word_set(text: str) -> frozenset[str]:

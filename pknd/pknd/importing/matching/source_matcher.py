@@ -149,7 +149,7 @@ class SourceMatcher:
             matcher.add(file.file, file.stored_source or former)
         has_vanished = missing or any(with_fate(db, root, Fate.OPEN, Fate.OLD) for root in scan.roots)
         has_replaced = any(file.source and path not in matcher.matches for path, file in files.items())
-        for path in later_paths if has_vanished or matcher.has_open_files else ():
+        for path in later_paths if has_vanished or matcher.open_files else ():
             occupant = source_at(db, path)
             if (occupant or has_vanished or has_replaced) and (later := self._read_later(path, occupant)):
                 later_file, later_texts[path] = later

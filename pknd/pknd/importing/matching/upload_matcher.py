@@ -3,11 +3,10 @@
 import posixpath
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from functools import cached_property
-from itertools import islice
 from pathlib import Path
+from typing import override
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
@@ -17,7 +16,7 @@ from pknd.base.errors import DomainError
 from pknd.importing.scan import ImportScan
 from pknd.items.contents.payloads import possible_sizes
 from pknd.items.sources.existing_items import has_content
-from pknd.items.sources.file_matcher import MAX_FORM_SAMPLES, FileMatcher
+from pknd.items.sources.file_matcher import FileMatcher
 from pknd.items.sources.file_versions import last_imported_version
 from pknd.items.sources.files import is_distinctive
 from pknd.social.trust.view import PeopleView
@@ -53,16 +52,16 @@ class UploadMatcher(FileMatcher):
         """Return the item of each file that has one. `occupants` are the items at the files' places."""
         for number in self._folders:
             self.add(self._scan.files[number].file, occupants.get(number))
-        if self.has_open_files:
+        if self.open_files:
             placed_items = {source.item for source in occupants.values()} | set(self._scan.items.values())
             missing = [source for source in self._list_items() if source.item not in placed_items]
-            for source in (*missing, *self._occupants.values()):
-                if (version := get_record(self._db, source.record)) and (
+            for source in (*missing, *self.occupants.values()):
+                if (version := get_record(self.db, source.record)) and (
                     payload := body_of(version.record).payload
                 ):
                     self._candidates[payload.size].append((source, version.record))
             # The rules read each open file, which a first upload is spared.
-            if missing or self._occupants:
+            if missing or self.occupants:
                 self.finish(missing, ())
         return {self._numbers[path]: source.item for path, source in self.matches.items()}
 
@@ -71,33 +70,40 @@ class UploadMatcher(FileMatcher):
         common_folder = posixpath.commonpath(self._folders.values())
         own_tops = set(map(_top_folder, self._folders.values()))
         rows_by_top = defaultdict[str, list[tuple[Cid, str, str]]](list)
-        for row in items_without_file(self._db, self._upload_audience):
+        for row in items_without_file(self.db, self._upload_audience):
             rows_by_top[_top_folder(row[1])].append(row)
         new_tops = own_tops - {TOP, *rows_by_top} if common_folder == TOP else set()
         names_in_new_tops = {
             path.name
-            for path in self._open_files
+            for path in self.open_files
             if _top_folder(self._folders[self._numbers[path]]) in new_tops
         }
-        # No file lies below a file, so these count as missing.
-        nowhere = next(iter(self._numbers))
         for top, rows in rows_by_top.items():
             # Another top folder comes from elsewhere, unless a new one has most of its files.
             moved_count = sum(name in names_in_new_tops for *_, name in rows)
             is_renamed = top not in (TOP, *own_tops) and 2 * moved_count > len(rows)
             for item, folder, name in rows:
                 is_own = top in own_tops and common_folder in trail(folder)
-                if (is_own or is_renamed) and (current := current_version(self._db, item)):
-                    version = last_imported_version(self._db, item) or current.record
-                    file = SourceFile(Path(f"{nowhere}{folder}/{name}"), b"", b"")
-                    yield Source(file, item, version.id)
+                if (is_own or is_renamed) and (current := current_version(self.db, item)):
+                    version = last_imported_version(self.db, item) or current.record
+                    yield Source(self._vanished_file(folder, name), item, version.id)
+
+    def _vanished_file(self, folder: str, name: str) -> SourceFile:
+        """Describe an earlier upload's file, of which only its place in the tree is known.
+
+        The rules compare the ends of paths, and take a file for moved only if nothing is at its path. So the
+        place is appended to the path of an uploaded file, below which nothing can exist.
+        """
+        uploaded_file = next(iter(self._numbers))
+        return SourceFile(Path(f"{uploaded_file}{folder}/{name}"), b"", b"")
 
     def _read_text(self, path: Path) -> str:
         with suppress(DomainError, OSError):  # Writing the file reports it.
             return self._scan.parsed_content(self._numbers[path]).text or ""
         return ""
 
-    def _find_equal(self, file: SourceFile) -> set[Source]:
+    @override
+    def find_equal(self, file: SourceFile) -> set[Source]:
         with suppress(DomainError, OSError):  # Writing the file reports it.
             parsed = self._scan.parsed_content(self._numbers[file.path])
             return {
@@ -109,10 +115,9 @@ class UploadMatcher(FileMatcher):
             }
         return set()
 
-    @cached_property
-    def _common_lines(self) -> set[str]:
-        samples = islice(self.matches.values(), MAX_FORM_SAMPLES)
-        return {line for source in samples for line in self._old_text(source).lines}
+    @override
+    def list_form_samples(self) -> Iterable[Source]:
+        return self.matches.values()
 
 
 def _top_folder(folder: str) -> str:

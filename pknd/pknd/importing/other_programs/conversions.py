@@ -198,9 +198,6 @@ class PageConversions:
     def is_in_mail(self, path: Path) -> bool:
         return path in self._mail_files
 
-    def is_unreadable_mail(self, path: Path) -> bool:
-        return path in self._unreadable_mails
-
     def _make_temp_folder(self, env: Environment) -> None:
         if self._temp_folder is None:
             self._temp_folder = env.store.files.make_temporary_folder(f"import-{env.random_bytes(8).hex()}")

@@ -366,12 +366,6 @@ def _describe_annexes(
                 )
 
 
-def erased_records(db: sqlite3.Connection, plans: Iterable[AudienceChangePlan]) -> list[Record]:
-    """List the versions and remarks that are erased when an admin moves items to another circle."""
-    items = dict.fromkeys(cid for plan in plans for cid in plan.erased)
-    return [record for cid in items for record in plan_item_erasure(db, state_of(db, cid)).dropped]
-
-
 def _describe_erasure(
     db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView, now: int
 ) -> Iterator[str]:

@@ -33,7 +33,7 @@ _MAX_COMPARED_TEXTS = 1000
 """The most missing and gone notes in which a renamed one is sought. The latest come first."""
 _MAX_COMPARED_PAIRS = 200_000
 """Beyond this, a file is compared only with the vanished notes of its name."""
-MAX_FORM_SAMPLES = 200
+_MAX_FORM_SAMPLES = 200
 """The most notes to read for the lines that come from templates."""
 
 
@@ -46,6 +46,8 @@ class FileMatcher:
     2. A file gets the item that had its content.
     3. A file gets the item of its path, if that has stayed occupied.
     4. A file gets the item that had a similar text.
+
+    Only `find_equal` and `list_form_samples` are meant to be overridden, for items that have no source rows.
     """
 
     def __init__(
@@ -62,26 +64,23 @@ class FileMatcher:
         """The matched files for which only the path speaks, or only the text. They get no more readers."""
         self.lookalikes: set[Path] = set()
         """The files without an item that resemble a vanished text which lacked some of their readers."""
-        self._db = db
+        self.open_files: dict[Path, SourceFile] = {}
+        """The files that have no item yet."""
+        self.occupants: dict[Path, Source] = {}
+        """The items that the paths of the open files had."""
+        self.db = db
         self._people = people
         self._roots = roots
         self._usual_audience = usual_audience
         self._new_text = cache(lambda path: ComparedText(read_text(path)))
         self._old_text = cache(lambda source: ComparedText(published_text(db, blocks, source)))
         self._audience = cache(lambda source: audience_of_source(db, source) or PRIVATE)
-        self._open_files: dict[Path, SourceFile] = {}
-        self._occupants: dict[Path, Source] = {}
-        """The items that the paths of the open files had."""
         self._claimed_items: set[bytes] = set()
-
-    @property
-    def has_open_files(self) -> bool:
-        return bool(self._open_files)
 
     def add(self, file: SourceFile, occupant: Source | None) -> None:
         """Add a file with the item that its path has, if any, and apply the first rule."""
         path = file.path
-        self._open_files[path] = file
+        self.open_files[path] = file
         if occupant is None:
             return
         if occupant.file.content == file.content:
@@ -89,7 +88,7 @@ class FileMatcher:
         elif self._resembles(occupant, path):
             self._bind(path, occupant, is_proven=self._is_edit(occupant, path))
         else:
-            self._occupants[path] = occupant
+            self.occupants[path] = occupant
 
     def finish(
         self, missing: Sequence[Source], taken: Iterable[Source], uploads: Sequence[Source] = ()
@@ -99,13 +98,13 @@ class FileMatcher:
         `missing` are the items whose files are not at their paths, and `taken` those of the other files.
         `uploads` are items without a file, which only a file of their name can get.
         """
-        if not self._open_files or not (missing or uploads or self._occupants or has_sources(self._db)):
+        if not self.open_files or not (missing or uploads or self.occupants or has_sources(self.db)):
             return
         self._claimed_items.update(source.item for source in taken)
         self._match_equal_contents(uploads)
-        vanished = self._list_vanished(missing) if self._open_files else []
-        for path, occupant in self._occupants.items():
-            if path in self._open_files and self._is_free(occupant):
+        vanished = self._list_vanished(missing) if self.open_files else []
+        for path, occupant in self.occupants.items():
+            if path in self.open_files and self._is_free(occupant):
                 narrower = self._find_narrower(
                     path, self._audience(occupant), filter(self._is_free, vanished)
                 )
@@ -113,7 +112,7 @@ class FileMatcher:
         self._match_similar_texts([*vanished, *uploads])
         self.lookalikes = {
             path
-            for path in self._open_files
+            for path in self.open_files
             if self._find_narrower(path, self._usual_audience(path), vanished)
         }
 
@@ -124,7 +123,7 @@ class FileMatcher:
     def _bind(self, path: Path, source: Source, *, is_proven: bool = True) -> None:
         self.matches[path] = source
         self._claimed_items.add(source.item)
-        del self._open_files[path]
+        del self.open_files[path]
         if not is_proven:
             self.unproven.add(path)
 
@@ -146,9 +145,9 @@ class FileMatcher:
             uploads_by_digest[upload.digest].append(upload)
         pairs = [
             (path, source)
-            for path, file in self._open_files.items()
-            for source in (*self._find_equal(file), *uploads_by_digest.get(file.digest, ()))
-            if source.gone or self._occupants.get(source.path) == source or may_have_moved(source, path, ())
+            for path, file in self.open_files.items()
+            for source in (*self.find_equal(file), *uploads_by_digest.get(file.digest, ()))
+            if source.gone or self.occupants.get(source.path) == source or may_have_moved(source, path, ())
         ]
         pairs.sort(
             key=lambda pair: (
@@ -161,30 +160,31 @@ class FileMatcher:
         for path, source in pairs:
             is_nearby = any(map(source.path.is_relative_to, self._roots))
             if (
-                path in self._open_files
+                path in self.open_files
                 and self._is_free(source)
                 and (is_nearby or self._may_return(source, path))
             ):
                 self._bind(path, source)
 
-    def _find_equal(self, file: SourceFile) -> set[Source]:
+    def find_equal(self, file: SourceFile) -> set[Source]:
+        """Find the items that had a file's content."""
         content = file.content or b""
-        equals = sources_with_content(self._db, content) if content else []
+        equals = sources_with_content(self.db, content) if content else []
         # Two short files may be equal by chance.
         return {
-            *sources_with_digest(self._db, file.digest),
+            *sources_with_digest(self.db, file.digest),
             *(source for source in equals if is_distinctive(content) or source.path.name == file.path.name),
         }
 
     def _may_return(self, source: Source, path: Path) -> bool:
         """Tell whether a file at another place may have an item. One in the trash has lost its readers."""
-        return not (self.has_more_readers(source, path) and state_of(self._db, source.item).is_trashed)
+        return not (self.has_more_readers(source, path) and state_of(self.db, source.item).is_trashed)
 
     def _list_vanished(self, missing: Sequence[Source]) -> list[Source]:
         """List the items whose texts have left their paths."""
-        gone = (source for root in self._roots for source in gone_below(self._db, root, _MAX_COMPARED_TEXTS))
-        sources = [*islice((*missing, *self._occupants.values(), *gone), _MAX_COMPARED_TEXTS)]
-        sources += (source for path in self._open_files for source in gone_from(self._db, path))
+        gone = (source for root in self._roots for source in gone_below(self.db, root, _MAX_COMPARED_TEXTS))
+        sources = [*islice((*missing, *self.occupants.values(), *gone), _MAX_COMPARED_TEXTS)]
+        sources += (source for path in self.open_files for source in gone_from(self.db, path))
         return [source for source in dict.fromkeys(sources) if self._old_text(source).phrases]
 
     def _find_narrower(self, path: Path, audience: str, sources: Iterable[Source]) -> Source | None:
@@ -202,16 +202,16 @@ class FileMatcher:
         return None
 
     def _match_similar_texts(self, sources: Sequence[Source]) -> None:
-        compares_all = len(sources) * len(self._open_files) <= _MAX_COMPARED_PAIRS
+        compares_all = len(sources) * len(self.open_files) <= _MAX_COMPARED_PAIRS
         scored = [
             (score, path, source)
             for source in filter(self._is_free, sources)
-            for path in self._open_files
+            for path in self.open_files
             if source.path.stem == path.stem or (compares_all and source.path.suffix == path.suffix)
             if self._resembles(source, path) and (score := self._score(source, path))
         ]
         for _, path, source in sorted(scored, key=lambda entry: -entry[0]):
-            if path in self._open_files and self._is_free(source):
+            if path in self.open_files and self._is_free(source):
                 self._bind(path, source, is_proven=source.path == path)
 
     def _score(self, source: Source, path: Path) -> float:
@@ -227,15 +227,19 @@ class FileMatcher:
     @cached_property
     def _common_lines(self) -> set[str]:
         """The lines of templates and of other notes, which say nothing about where a text comes from."""
-        db = self._db
-        changed_paths = {*self._open_files, *self.matches}
+        samples = islice(self.list_form_samples(), _MAX_FORM_SAMPLES)
+        return {line for source in samples for line in self._old_text(source).lines}
+
+    def list_form_samples(self) -> Iterable[Source]:
+        """List the notes from which to learn the lines of templates, the most telling first."""
+        db = self.db
+        changed_paths = {*self.open_files, *self.matches}
         paths = (path for root in self._roots for path in source_paths_below(db, root))
         templates = (source_at(db, Path(os.fsdecode(path))) for path in paths if b"template" in path.lower())
         folders = (*sorted({path.parent for path in changed_paths}), *self._roots)
-        neighbours = (source for folder in folders for source in sources_below(db, folder, MAX_FORM_SAMPLES))
-        samples = (
+        neighbours = (source for folder in folders for source in sources_below(db, folder, _MAX_FORM_SAMPLES))
+        return (
             source
             for source in chain(filter(None, templates), neighbours)
             if source.path not in changed_paths and os.path.lexists(source.path)
         )
-        return {line for source in islice(samples, MAX_FORM_SAMPLES) for line in self._old_text(source).lines}

@@ -402,7 +402,7 @@ def _check_is_same_file(
     if plan.source is None or not matcher.has_more_readers(plan.source, path):
         return
     matcher.add(plan.file, plan.source)
-    if not matcher.has_open_files and path not in matcher.unproven:
+    if not matcher.open_files and path not in matcher.unproven:
         return
     # The digest of a large file changes with its time.
     version = get_record(db, plan.source.record)
