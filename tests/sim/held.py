@@ -91,7 +91,7 @@ class Held:
 
 @lru_cache(maxsize=1 << 19)
 def _with(total: PeriodSum, cid: Cid) -> PeriodSum:
-    return total.with_id(cid)
+    return total.changed_by(1, sum_of([cid]).value)
 
 
 @lru_cache(maxsize=1 << 15)

@@ -20,13 +20,8 @@ ids = st.integers(0, 60).map(lambda number: dag_cbor_cid(b"%d" % number))
 
 @given(st.lists(ids, unique=True), st.randoms())
 def test_sums_do_not_depend_on_order_and_can_be_taken_back(found: list[Cid], random: object) -> None:
-    total = PeriodSum()
-    for cid in found:
-        total = total.with_id(cid)
-    backwards = PeriodSum()
-    for cid in reversed(found):
-        backwards = backwards.with_id(cid)
-    assert total == backwards == sum_of(found)
+    total = sum_of(found)
+    assert total == sum_of(found[::-1])
     for cid in found:
         total = total.without_id(cid)
     assert total == PeriodSum()

@@ -16,7 +16,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.reconciliation.rows import Key, RowSum
-from pkn_protocol.reconciliation.sums import PeriodSum, comparison_instant, counts_at, period_of
+from pkn_protocol.reconciliation.sums import PeriodSum, comparison_instant, counts_at, period_of, sum_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid, short_id
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.facts import (
@@ -133,7 +133,7 @@ class MemoryStore:
                 self.devices[one.device] = one.facts.author
             name = row_of(one.facts)
             before.setdefault(name, self.sums.get(name, PeriodSum()))
-            self.sums[name] = self.sums.get(name, PeriodSum()).with_id(one.facts.id)
+            self.sums[name] = self.sums.get(name, PeriodSum()).changed_by(1, sum_of([one.facts.id]).value)
             added.append(one.facts)
         self.transactions += 1
         return added, self._changes(before, now)
@@ -168,10 +168,7 @@ class MemoryStore:
         self.reads["rows"] += 1
         table: dict[Key, RowSum] = {}
         for name, ids in self._compared(query).items():
-            total = PeriodSum()
-            for cid in ids:
-                total = total.with_id(cid)
-            row = _row_sum(total)
+            row = _row_sum(sum_of(list(ids)))
             if row is not None:
                 table[(name.scope, query.pair.hash(name.author), name.period)] = row
         uneven = frozenset(name.author for name in self._uneven(query.at))
