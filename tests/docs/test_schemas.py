@@ -16,7 +16,6 @@ from pkn_protocol.records.cbor import decode, encode
 from pkn_protocol.teams.changes import (
     Act,
     Add,
-    CountedLink,
     Follows,
     Former,
     GuestRequest,
@@ -24,7 +23,6 @@ from pkn_protocol.teams.changes import (
     Link,
     Merge,
     OldEpoch,
-    ReaderLink,
     Remove,
     Rename,
 )
@@ -207,8 +205,8 @@ def test_each_act_of_a_change_has_its_rule() -> None:
         "epoch": OldEpoch(bytes(16), 0),
         "former": Former(other.person, floor=9),
         "merge": Merge(),
-        "reader-link": ReaderLink(bytes(32), 9),
-        "counted-link": CountedLink(bytes(32), 9, 15, reader=True),
+        "reader-link": Link(bytes(32), 9, reader=True),
+        "counted-link": Link(bytes(32), 9, 15, reader=True),
         "guest": GuestRequest(bytes(32), other.person, "Bruno"),
         "follows": Follows(CIRCLE),
         "rename": Rename("flight"),

@@ -97,37 +97,21 @@ class Key:
 
 @value_class
 class Link:
-    """Act that opens an invitation link without a count, identified by its public `key`. It has one use.
+    """Act that opens an invitation link, identified by its public `key`. It admits readers if `reader`.
 
     The link admits people `until` a time in ms since 1970. The time 0 ends the link.
     """
 
     key: bytes
     until: int
-
-
-@value_class
-class ReaderLink:
-    """Act that opens an invitation link which admits readers.
-
-    It is separate from `Link`, since admins with older releases would admit the guests as writers.
-    """
-
-    key: bytes
-    until: int
-
-
-@value_class
-class CountedLink:
-    """Act that opens an invitation link which admits `uses` people, as readers if `reader`.
-
-    It is separate from `Link`, since admins with older releases would admit any number.
-    """
-
-    key: bytes
-    until: int
-    uses: int
+    uses: int | None = None
+    """How many people it admits. A link from before links were counted has None, and admits one."""
     reader: bool = False
+
+    @property
+    def needs_admin(self) -> bool:
+        """Whether only an admin's change is valid. A member's reader or counted link is valid, but ignored."""
+        return self.uses is None and not self.reader
 
 
 @value_class
@@ -215,12 +199,11 @@ class Merge:
     """
 
 
-AnyLink = Link | ReaderLink | CountedLink
 type Act = (
     Add
     | Remove
     | Key
-    | AnyLink
+    | Link
     | GuestRequest
     | Follows
     | Rename
@@ -396,9 +379,9 @@ def _read_act(fields: Fields) -> Act:
 def _read_newer_act(name: str, fields: Fields) -> Act:
     """Read an act that older releases do not know. Raises BadField if it is malformed."""
     if name == "reader_link":
-        return ReaderLink(fields.bytes("key", KEY_BYTES), fields.integer("until", 0, TIME_MOST))
+        return Link(fields.bytes("key", KEY_BYTES), fields.integer("until", 0, TIME_MOST), reader=True)
     if name == "counted_link":
-        return CountedLink(
+        return Link(
             fields.bytes("key", KEY_BYTES),
             fields.integer("until", 0, TIME_MOST),
             fields.integer("uses", 1, MAX_LINK_USES),
@@ -452,11 +435,9 @@ def _act_fields(act: Act) -> dict[str, Value | None]:
             }
         case Key(key_hash):
             fields = {"act": "key", "hash": key_hash}
-        case Link(key, until):
-            fields = {"act": "link", "key": key, "until": until}
-        case ReaderLink(key, until):
-            fields = {"act": "reader_link", "key": key, "until": until}
-        case CountedLink(key, until, uses, reader):
+        case Link(key, until, None, reader):
+            fields = {"act": "reader_link" if reader else "link", "key": key, "until": until}
+        case Link(key, until, uses, reader):
             fields = {"act": "counted_link", "key": key, "until": until, "uses": uses, "reader": reader}
         case GuestRequest(key, person, name, refused):
             fields = {"act": "guest", "key": key, "person": person, "name": member_name(name)}

@@ -9,12 +9,10 @@ from pkn_protocol.teams.changes import (
     Act,
     Add,
     Change,
-    CountedLink,
     Follows,
     GuestRequest,
     Key,
     Link,
-    ReaderLink,
     Remove,
     Rename,
 )
@@ -74,7 +72,7 @@ def test_any_order_of_arrival_gives_the_same_roles(seed: int) -> None:
             # An admin who has all changes gets the role that they asked for.
             assert role is None or at.team.role_of(other.person) == role
         if chance.random() < 0.2:
-            write(at, ReaderLink(chance.randbytes(32), 9))
+            write(at, Link(chance.randbytes(32), 9, reader=True))
     changes, outcomes = list({one: None for at in machines for one in at.log.changes}), []
     for _ in range(6):
         chance.shuffle(changes)
@@ -101,13 +99,11 @@ def test_reader_wins_at_the_same_time_and_a_rename_keeps_it() -> None:
 def test_only_admins_count_links_and_record_guests() -> None:
     anna, chiara, dario = founded("ACD", admins="A")
     key, guest = b"k" * 32, Machine("B").person
-    write(dario, CountedLink(key, 9, 5), GuestRequest(key, guest))
+    write(dario, Link(key, 9, 5), GuestRequest(key, guest))
     assert dario.team.links == {} and dario.team.request_state(key, guest) is None
-    write(
-        anna, CountedLink(key, 9, 2, reader=True), Add(chiara.person, link=key), Add(chiara.person, link=key)
-    )
+    write(anna, Link(key, 9, 2, reader=True), Add(chiara.person, link=key), Add(chiara.person, link=key))
     assert anna.team.uses_left(key) == 1 and anna.team.reader_links == {key} and not anna.team.surplus
-    assert anna.team.build_link_act(key, 0) == CountedLink(key, 0, 2, reader=True)
+    assert anna.team.build_link_act(key, 0) == Link(key, 0, 2, reader=True)
     write(anna, GuestRequest(key, guest, "Sam"))
     assert list(anna.team.waiting_guests(0)) == [guest] and not anna.team.waiting_guests(2**40)
     write(anna, Remove(chiara.person))
@@ -121,7 +117,7 @@ def test_only_an_admin_who_knows_all_seats_of_a_link_decides_on_its_surplus(
 ) -> None:
     anna, bruno = founded("AB", admins="AB")
     key, dario, sam = b"k" * 32, Machine("D").person, Machine("C").person
-    write(anna, CountedLink(key, 9, 1))
+    write(anna, Link(key, 9, 1))
     bruno.log = anna.log
     acts: dict[str, Act] = {
         "promotion": Add(dario, admin=True),
@@ -138,12 +134,12 @@ def test_only_an_admin_who_knows_all_seats_of_a_link_decides_on_its_surplus(
 
 def test_only_admins_make_links_for_readers_and_sections_and_a_continuation_keeps_both() -> None:
     anna, chiara, dario = founded("ACD", admins="A")
-    write(dario, ReaderLink(b"d" * 32, 9), Follows(OTHER_TEAM))
+    write(dario, Link(b"d" * 32, 9, reader=True), Follows(OTHER_TEAM))
     assert (dario.team.links, dario.team.followed_team_id) == ({}, None)
-    write(anna, ReaderLink(b"r" * 32, 9), Link(b"w" * 32, 9), Follows(OTHER_TEAM))
+    write(anna, Link(b"r" * 32, 9, reader=True), Link(b"w" * 32, 9), Follows(OTHER_TEAM))
     write(anna, Add(dario.person, role="reader"))
-    assert anna.team.open_links(0) == [b"w" * 32, b"r" * 32] and anna.team.reader_links == {b"r" * 32}
-    assert anna.team.build_link_act(b"r" * 32, 0) == ReaderLink(b"r" * 32, 0)
+    assert anna.team.open_links(0) == [b"r" * 32, b"w" * 32] and anna.team.reader_links == {b"r" * 32}
+    assert anna.team.build_link_act(b"r" * 32, 0) == Link(b"r" * 32, 0, reader=True)
     acts = list(carried_over(anna.team, chiara.person, {}, {}))
     assert Follows(OTHER_TEAM) in acts
     assert [(one.person, one.role) for one in acts if isinstance(one, Add)] == [(dario.person, "reader")]
