@@ -7,6 +7,7 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.tables import print_table
+from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_protocol.control.visibility import (
     SET_VISIBILITY,
     TEMPORARY,
@@ -24,13 +25,13 @@ def visible() -> None:
 
     There, any computer with pkn gets your name and your public items, and appears in pkn peers. Everywhere
     else, and on the internet, only people whom you know or have invited get an answer.
-    Other users of this computer see you too, unless you run pkn config set hidden true.
+    Other users of this computer see you too, unless you run pkn visible nowhere.
     """
 
 
 @visible.command("list", prints=_NETWORKS, examples=["pkn visible list"])
 def list_networks(app: App) -> None:
-    """List the networks in which you are visible."""
+    """Show where you are visible, and list the networks."""
     _print_networks(app, app.call_for_result(VISIBILITY))
 
 
@@ -51,6 +52,40 @@ def turn_off(app: App, networks: tuple[str, ...]) -> None:
     _print_networks(app, app.call_for_result(SET_VISIBILITY, VisibilityRequest(False, networks)))
 
 
+@visible.command("nowhere", prints=_NETWORKS, examples=["pkn visible nowhere"])
+def hide_everywhere(app: App) -> None:
+    """Be visible in no network, and stop announcing this computer.
+
+    This sets hidden to true. Your chosen networks are remembered.
+    """
+    _set_hidden(app, "true")
+
+
+@visible.command("everywhere", prints=_NETWORKS, examples=["pkn visible everywhere"])
+def show_everywhere(app: App) -> None:
+    """Be visible in every network, and on the internet.
+
+    This sets hidden to false. Your chosen networks are remembered.
+    """
+    _set_hidden(app, "false")
+
+
+@visible.command("automatic", prints=_NETWORKS, examples=["pkn visible automatic"])
+def follow_choices(app: App) -> None:
+    """Be visible only in the networks that you have chosen.
+
+    This sets hidden to automatic, its default.
+    """
+    _set_hidden(app, "automatic")
+
+
+def _set_hidden(app: App, value: str) -> None:
+    setting = app.client.call(SET_SETTING.of("hidden"), SettingRequest(value))
+    for alert in setting.alerts:
+        app.tell(f"pkn: {alert.text}; {alert.next}")
+    _print_networks(app, app.call_for_result(VISIBILITY))
+
+
 def _print_networks(app: App, visibility: Visibility) -> None:
     rows = [
         [
@@ -62,16 +97,18 @@ def _print_networks(app: App, visibility: Visibility) -> None:
         ]
         for network in visibility.networks
     ]
+    is_automatic = visibility.hidden is None
     if rows:
-        print_table(["network", "visible", "here", "router", "id"], rows, flexible=1)
+        print_table(
+            ["network", "visible" if is_automatic else "chosen", "here", "router", "id"], rows, flexible=1
+        )
+    if not is_automatic:
+        where = "nowhere" if visibility.hidden else "everywhere, the internet too"
+        app.note(f"you are visible {where}; to go by your chosen networks: {typed('visible automatic')}")
+    elif rows:
+        app.note("strangers see you only in the networks that you have chosen")
     else:
         app.note("strangers see you in no network, since pkn listens in none")
     for network in visibility.networks:
-        if network.temporary:
+        if network.temporary and is_automatic:
             app.note(f"you are visible in {network.addresses} {TEMPORARY}")
-    if visibility.hidden is not None:
-        where = "nowhere" if visibility.hidden else "everywhere, the internet too"
-        app.note(
-            f"by the setting hidden you are visible {where}; "
-            f"to go by this list: {typed('config set hidden automatic')}"
-        )

@@ -40,8 +40,14 @@ def test_a_stranger_learns_nothing_until_he_shows_an_invitation(tmp_path: Path) 
 def test_the_setting_holds_at_once_and_a_waiting_stranger_does_not_delay_the_end(tmp_path: Path) -> None:
     with running(sam := InsideNode("Sam", tmp_path)), running(anna := InsideNode("Anna", tmp_path)):
         anna.connect(sam)
-        for value, online in (("true", 0), ("false", 1), ("true", 0)):
-            anna.pkn("config", "set", "hidden", value)
+        for state, value, online in (
+            ("nowhere", "true", 0),
+            ("automatic", "automatic", 1),
+            ("everywhere", "false", 1),
+            ("nowhere", "true", 0),
+        ):
+            anna.pkn("visible", state)
+            assert anna.pkn("config", "get", "hidden")["value"] == value
             settle()
             assert anna.online() == sam.online() == online
         used = anna.pkn("invite")["invitation"]
