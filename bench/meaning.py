@@ -1,4 +1,4 @@
-"""Quality of search by meaning, beside words alone, for the items of a circle and another member.
+"""Quality and time of search with the models, beside words alone, for the items of a circle and another member.
 
 `PKN_BENCH_HANDBOOK` names the folder that `handbook_questions.tsv` is about.
 The large size adds the collections, and questions in other languages.
@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from statistics import mean
+from statistics import mean, median
 from string import ascii_lowercase
 
 import psutil
@@ -72,7 +72,7 @@ def _embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
         if state is None or state.problem:
             break
         if state.ready:
-            worker = _worker_of(node)
+            worker = _worker_of(node, "embed")
             memory = max(memory, worker.memory_info().rss)
             if state.done == state.total:
                 return [
@@ -83,9 +83,9 @@ def _embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
     raise RuntimeError(f"the items are not embedded: {state}")
 
 
-def _worker_of(node: Node) -> psutil.Process:
+def _worker_of(node: Node, job: str) -> psutil.Process:
     children = psutil.Process(node.control.call(STATUS).pid).children()
-    return next(one for one in children if "embed" in one.cmdline())
+    return next(one for one in children if job in one.cmdline())
 
 
 def _quality(held: Collection, member: Member, asked: Mapping[str, str]) -> list[float]:
@@ -150,14 +150,24 @@ def _foreign(held: Collection, member: Member) -> Figure:
 def _handbook(member: Member) -> list[Figure]:
     lines = Path(__file__).with_name("handbook_questions.tsv").read_text(encoding="utf-8").splitlines()
     rows = [line.split("\t") for line in lines if not line.startswith("#")]
-    results = [
-        [(member.found(text, words_only=only), set(pages)) for text, *pages in rows] for only in (False, True)
-    ]
-    return [
+    results: list[list[tuple[list[str], set[str]]]] = [[], []]
+    times: list[list[float]] = [[], []]
+    for text, *pages in rows:
+        for only in (False, True):
+            start = time.perf_counter()
+            results[only].append((member.found(text, words_only=only), set(pages)))
+            times[only].append(1000 * (time.perf_counter() - start))
+    answered = [
         _figure(
             f"handbook, answered up to rank {first}",
             f"of {len(rows)}",
             *(sum(not pages.isdisjoint(found[:first]) for found, pages in one) for one in results),
         )
         for first in (1, 3, 10)
+    ]
+    memory = _worker_of(member.node, "rerank").memory_info().rss
+    return [
+        *answered,
+        _figure("handbook, time of a question", "ms", *map(median, times)),
+        Figure("handbook, the reranker's memory", memory / 2**20, "MiB"),
     ]

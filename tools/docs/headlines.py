@@ -91,7 +91,9 @@ TABLES = {
         Headline("One of the first three", "meaning", "handbook, answered up to rank 3"),
         Headline("One of the first ten", "meaning", "handbook, answered up to rank 10"),
         Headline("Embedding the handbook, once", "meaning", "handbook, embedding"),
-        Headline("Memory of the model's process", "meaning", "handbook, memory"),
+        Headline("Time of a question", "meaning", "handbook, time"),
+        Headline("Memory of the embedding model's process", "meaning", "handbook, memory"),
+        Headline("Memory of the reranker's process", "meaning", "handbook, the reranker's"),
     ),
     "answers": (
         _QUERY,

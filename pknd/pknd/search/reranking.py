@@ -17,7 +17,6 @@ async def rerank_results(
     if not state.question or shown.is_pasted or not suits_reranker(shown.hits):
         return shown
     logits = await meaning.score_answers(state.question, texts_to_read(shown.hits, shown.hearsay))
-    has_failed = isinstance(logits, str)
     if isinstance(logits, str):
         state.meaning_problem = state.meaning_problem or logits
     else:
@@ -27,6 +26,8 @@ async def rerank_results(
         state.question = ""
         return shown
     hits, has_answer = rerank(shown.hits, shown.hearsay, state.logits)
-    if has_failed or not all(is_english_tag(hit.lang) for hit in hits[:MAX_STRONG_HITS]):
+    has_foreign_hit = not all(is_english_tag(hit.lang) for hit in hits[:MAX_STRONG_HITS])
+    if isinstance(logits, str) or has_foreign_hit:
+        # Only the words can judge a hit that the reranker has not read.
         has_answer = has_answer or shown.has_good_hit
     return replace(shown, hits=hits, has_good_hit=has_answer, is_reranked=True)

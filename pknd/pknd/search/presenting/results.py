@@ -223,7 +223,8 @@ class Presenter:
         for cid in reversed(hits):
             if is_contents_page(db, self.state, cid, hits):
                 hits[cid] = replace(hits[cid], only_links=True, weak=True)
-        return with_weak_marks(list(hits.values()))
+        marked = tuple(hits.values())
+        return with_weak_marks(marked) if any(hit.only_links for hit in marked) else marked
 
     def _build_hit(self, db: sqlite3.Connection, cid: Cid, parts: _Parts, places: Mapping[Cid, Place]) -> Hit:
         state = self.state
