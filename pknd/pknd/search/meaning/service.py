@@ -236,14 +236,16 @@ class MeaningSearch:
         if session is None or reranker is None:
             return MeaningState(setting, 0, total, lacks_reranker=lacks_reranker)
         downloaded = reranker.downloaded_bytes
-        if session.downloaded_bytes:
-            downloaded = (downloaded or RERANKER_BYTES) + session.downloaded_bytes
+        if session.downloaded_bytes and not ready:
+            # The reranker has come first, or from the cache.
+            downloaded = RERANKER_BYTES + session.downloaded_bytes
+        is_loading = not (session.load_finished.is_set() and reranker.load_finished.is_set())
         return MeaningState(
             setting,
             total - waiting if ready else 0,
             total,
             ready,
-            downloaded if downloaded or not reranker.load_finished.is_set() else None,
+            downloaded if is_loading else None,
             session.problem or self._reranker_problem,
             download_size=RERANKER_BYTES if ready else MODEL_BYTES.get(setting),
             lacks_reranker=lacks_reranker,

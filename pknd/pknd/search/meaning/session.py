@@ -42,12 +42,13 @@ class ModelSession[Model](ABC):
         self.load_finished = asyncio.Event()
         """Set once the first attempt has ended, in whatever way."""
         self.model: Model | None = None
-        self.download: ModelDownload | None = None
+        self._download: ModelDownload | None = None
         self.problem: str | None = None
 
     @property
     def downloaded_bytes(self) -> int:
-        return 0 if self.download is None else self.download.received_bytes
+        """The bytes that the last attempt has downloaded."""
+        return 0 if self._download is None else self._download.received_bytes
 
     def try_again(self) -> None:
         if self.problem is not None:
@@ -119,11 +120,10 @@ class ModelSession[Model](ABC):
             raise ModelError(reason)
         if isinstance(self._source, Path):
             return self._source
-        self.download = download = ModelDownload(self._proxy())
+        self._download = download = ModelDownload(self._proxy())
         try:
             return await asyncio.to_thread(download.fetch_model, self._source)
         finally:
-            self.download = None
             await asyncio.to_thread(download.worker.close)
 
 
