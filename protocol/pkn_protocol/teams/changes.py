@@ -110,7 +110,7 @@ class Link:
 
     @property
     def needs_admin(self) -> bool:
-        """Whether only an admin's change is valid. A member's reader or counted link is valid, but ignored."""
+        """Whether it is valid only from an admin. Any other link by a member is valid, but ignored."""
         return self.uses is None and not self.reader
 
 
