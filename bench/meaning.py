@@ -1,4 +1,4 @@
-"""Quality and time of search with the models, beside words alone, for the items of a circle and another member.
+"""Quality and time of search with the models, beside words alone, at another member of a team.
 
 `PKN_BENCH_HANDBOOK` names the folder that `handbook_questions.tsv` is about.
 The large size adds the collections, and questions in other languages.

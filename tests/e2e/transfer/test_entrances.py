@@ -74,8 +74,8 @@ EXEMPT_FIELDS = {
         after again also audience author base before choice circle conditions copied_from dated_from
         dated_until digest due entries feed feeds file files files_in folder former former_addresses
         from guest id into item items lang mark name networks others paths people person petname place
-        quote remove replaces reply_to request role section sections shown since team to unshown until user
-        warning_id wrong mine not_mine show""",
+        quote remove replaces reply_to request role section sections shown since source team to unshown until
+        user warning_id wrong mine not_mine show""",
     "They give peers no content.": """
         address addresses backup_folder hint invitation max_disk q query question secret server value
         words next_file""",
