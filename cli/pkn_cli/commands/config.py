@@ -55,7 +55,7 @@ def config() -> None:
 )
 def list_settings(app: App) -> None:
     """List all settings."""
-    reply, _ = _request_settings(app, SETTINGS, "list")
+    reply, _ = request_settings(app, SETTINGS, "list")
     print_table(
         ["setting", "value", "from", "meaning"],
         [
@@ -75,7 +75,7 @@ def list_settings(app: App) -> None:
 @click.argument("key")
 def get_setting(app: App, key: str) -> None:
     """Show one setting."""
-    reply, _ = _request_settings(app, SETTING, "get", key)
+    reply, _ = request_settings(app, SETTING, "get", key)
     value = app.read_result(Setting, reply).value
     app.say(sanitized(value))
     if key in CONSENTS and not is_piped():
@@ -93,7 +93,7 @@ def set_setting(app: App, key: str, value: str) -> None:
     known_model_names = {"meaning": MODEL_BYTES, "speech_model": recognition.MODEL_BYTES}.get(key)
     if known_model_names and value.lower() not in ("", OFF, *known_model_names) and Path(value).is_dir():
         value = str(Path(value).resolve())
-    _print_changed_setting(app, *_request_settings(app, SET_SETTING, "set", key, value))
+    _print_changed_setting(app, *request_settings(app, SET_SETTING, "set", key, value))
 
 
 @config.command(
@@ -102,7 +102,7 @@ def set_setting(app: App, key: str, value: str) -> None:
 @click.argument("key")
 def unset_setting(app: App, key: str) -> None:
     """Reset a setting to its default."""
-    _print_changed_setting(app, *_request_settings(app, UNSET_SETTING, "unset", key))
+    _print_changed_setting(app, *request_settings(app, UNSET_SETTING, "unset", key))
 
 
 @config.command(
@@ -145,7 +145,7 @@ def recognise_again(app: App, item: str | None, everything: bool, decline: bool,
         app.note(note)
 
 
-def _request_settings(
+def request_settings(
     app: App, route: Route[Any, Any], action: str, *arguments: str
 ) -> tuple[JsonObject, bool]:
     """Send a settings request to the daemon, or apply it to the settings file if no daemon runs.
@@ -160,13 +160,18 @@ def _request_settings(
         return settings_offline(app, action, *arguments), False
 
 
-def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> None:
-    setting = app.read_result(Setting, reply)
-    app.say(f"{sanitized(setting.key)} = {sanitized(setting.value)}")
+def warn_of_setting(app: App, setting: Setting) -> None:
+    """Print the alerts of a changed setting, and whether a variable will undo the change."""
     for alert in setting.alerts:
         app.tell(f"pkn: {alert.text}; {alert.next}")
     if (variable := f"PKN_CONFIG_{setting.key.upper()}") in os.environ:
         app.note(f"the variable {variable} overrides this at the next start")
+
+
+def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> None:
+    setting = app.read_result(Setting, reply)
+    app.say(f"{sanitized(setting.key)} = {sanitized(setting.value)}")
+    warn_of_setting(app, setting)
     if setting.key == "name" and is_running and len(app.client.call(DEVICES).devices) > 1:
         app.note(f"this is your name on all your computers; to name one of them: {typed('device rename')}")
     if setting.key == "meaning" and is_running:
@@ -176,7 +181,7 @@ def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> Non
     if setting.key == "recognise" and setting.value != recognition.OFF:
         app.note(f"{recognition.READERS}; {typed('status')} shows the progress, and any missing program")
         app.note("scans need tesseract, and pkn downloads nothing for them")
-        reply, _ = _request_settings(app, SETTING, "get", "speech_model")
+        reply, _ = request_settings(app, SETTING, "get", "speech_model")
         app.note(describe_speech_download(read(Setting, reply).value))
     if setting.key == "speech_model" and setting.value != OFF:
         app.note(describe_speech_download(setting.value))

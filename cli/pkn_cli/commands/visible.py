@@ -2,12 +2,14 @@
 
 import click
 
+from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
+from pkn_cli.commands.config import request_settings, warn_of_setting
 from pkn_cli.context import App
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.tables import print_table
-from pkn_protocol.control.status import SET_SETTING, SettingRequest
+from pkn_protocol.control.status import SET_SETTING, Setting
 from pkn_protocol.control.visibility import (
     SET_VISIBILITY,
     TEMPORARY,
@@ -80,10 +82,13 @@ def follow_choices(app: App) -> None:
 
 
 def _set_hidden(app: App, value: str) -> None:
-    setting = app.client.call(SET_SETTING.of("hidden"), SettingRequest(value))
-    for alert in setting.alerts:
-        app.tell(f"pkn: {alert.text}; {alert.next}")
-    _print_networks(app, app.call_for_result(VISIBILITY))
+    # Also without a daemon, so that the user can hide before pkn starts.
+    reply, is_running = request_settings(app, SET_SETTING, "set", "hidden", value)
+    warn_of_setting(app, read(Setting, reply))
+    if is_running:
+        _print_networks(app, app.call_for_result(VISIBILITY))
+    else:
+        app.say(f"hidden = {app.read_result(Setting, reply).value}")
 
 
 def _print_networks(app: App, visibility: Visibility) -> None:

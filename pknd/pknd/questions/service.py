@@ -57,7 +57,8 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.discussion.conversations import read_referrals, read_side
 from pknd.storage.store.records.items.states import owner_of, state_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.settings import DEVICE
 
 _MAX_SUGGESTED_PEOPLE = 2
 _MAX_SUGGESTED_NOTES = 3
@@ -316,7 +317,10 @@ def _may_propose_copy(db: sqlite3.Connection, view: PeopleView, question: Record
     """Tell whether to propose sending a team's page: it is surely the user's, and a link would not do."""
     if can_link(db, view, question, page) or not is_own_team_page(db, page, view):
         return False
-    return not came_from_file(db, page, view.me)
+    # Only the computer that made a page knows whether it was imported.
+    first_version = get_record(db, page.item_id)
+    was_made_here = first_version is not None and first_version.record.by == DEVICE.get(db)
+    return was_made_here and not came_from_file(db, page, view.me)
 
 
 def _as_matching_note(note: Record, writer: AuthorId) -> MatchingNote:

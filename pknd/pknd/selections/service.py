@@ -28,9 +28,10 @@ from pknd.items.versions.editors import is_own
 from pknd.items.wiring import ItemServices
 from pknd.selections.acts import Act, FolderAct, ReadersAct, RenameAct, TagAct, explain_refusal
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_item_rows, list_items
 
 _MAX_ITEMS = 100_000
 """The most items that a filter may select, since their plans are kept in memory."""
@@ -161,7 +162,7 @@ class Selections:
         return TagAct(self._items, request)
 
     async def _select(self, refs: Sequence[str], conditions: Sequence[str]) -> list[ItemState]:
-        """Find the named items, or those that filters select without folder titles, the oldest first."""
+        """Find the named items, or those that filters select, the oldest first."""
         if refs and conditions:
             raise DomainError(ErrorCode.BAD_REQUEST, "give either items or filters")
         if not all(map(str.strip, conditions)):
@@ -175,7 +176,13 @@ class Selections:
             item_filter = resolve_filters(db, self._items.publisher.people, filters, self._env.now(), {})
             # Pictures and attachments go with their notes.
             item_filter = replace(item_filter, attachments=False, in_transit=False, one_per_item=True)
-            return list_items(db, item_filter, limit=_MAX_ITEMS + 1)[::-1]
+            found = list_items(db, item_filter, limit=_MAX_ITEMS + 1)[::-1]
+            listing_filter = with_folder_titles(db, item_filter)
+            if listing_filter is item_filter or len(found) > _MAX_ITEMS:
+                return found
+            # A title adds nothing to an act, but after a minus it spares what a list leaves out.
+            listed = {row.item for row in list_item_rows(db, listing_filter)}
+            return [stored for stored in found if stored.record.item_id in listed]
 
         return await self._read_states(find)
 

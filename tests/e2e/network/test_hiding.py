@@ -37,6 +37,14 @@ def test_a_stranger_learns_nothing_until_he_shows_an_invitation(tmp_path: Path) 
 
 
 @pytest.mark.slow
+def test_the_user_can_hide_before_the_first_start(tmp_path: Path) -> None:
+    anna = Node("Anna", tmp_path)
+    anna.pkn("visible", "nowhere")
+    with running(anna):
+        assert anna.pkn("visible")["hidden"] is True
+
+
+@pytest.mark.slow
 def test_the_setting_holds_at_once_and_a_waiting_stranger_does_not_delay_the_end(tmp_path: Path) -> None:
     with running(sam := InsideNode("Sam", tmp_path)), running(anna := InsideNode("Anna", tmp_path)):
         anna.connect(sam)

@@ -69,12 +69,14 @@ def test_the_option_and_the_browser_take_a_title(anna):
 
 
 @pytest.mark.parametrize("act", [("retract",), ("move", "--to", "public"), ("tag", "old")])
-def test_an_act_selects_by_paths_alone(anna, act):
-    def plan(folder):
-        return anna.run(*act, "--filter", f'folder:"{folder}"', "--dry-run", "--json").stdout
+def test_a_title_adds_nothing_to_an_act_and_can_spare_a_folder(anna, act):
+    def plan(folder, sign=""):
+        return anna.run(*act, "--filter", f'{sign}folder:"{folder}"', "--dry-run", "--json").stdout
 
     assert "Norms" in plan("Team-Norms") and "Nursing" in plan("hr")
     assert "Norms" not in plan("Team norms") and "Nursing" not in plan("People team")
+    spared = plan("People team", "-")
+    assert "Norms" in spared and "Nursing" not in spared
 
 
 def test_a_front_page_is_not_taken_for_its_folder(anna):

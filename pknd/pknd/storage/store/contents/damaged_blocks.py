@@ -74,7 +74,7 @@ def note_lost_own_contents(db: sqlite3.Connection, me: AuthorId | None) -> None:
 
 def list_lost_files(db: sqlite3.Connection, files: BlockFiles) -> list[Cid]:
     stored_cids = set(files.stored_cids())
-    rows = db.execute("SELECT cid FROM block WHERE place = ?", (IN_FILE,))
+    rows = db.execute(f"SELECT cid FROM block WHERE place = {IN_FILE}")  # noqa: S608
     return [cid for (cid,) in rows if cid not in stored_cids]
 
 

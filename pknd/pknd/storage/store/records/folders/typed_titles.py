@@ -17,7 +17,7 @@ from pknd.storage.store.settings import OWNER
 def with_folder_titles(db: sqlite3.Connection, item_filter: ItemFilter) -> ItemFilter:
     """Give a filter the titles that it names, as the trees show them now to a reader with its rights.
 
-    Any colleague can set a title, so this is only for finding items, and never for acting on them.
+    Any colleague can set a title, so it must never add items to an act.
     """
     typed = [value for entry in item_filter.conditions if entry.name == "folder" for value in entry.values]
     if item_filter.folder:
