@@ -126,10 +126,10 @@ def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None
     page.goto(urljoin(page.url, f"/items/{question}"))
     page.get_by_text("Answer with one of your notes").click()
     notes = page.locator("#note-finder li a > span")
-    expect(notes).to_have_text(["Holiday", "Insulation tests"])
-    page.keyboard.type("insulation megohm")
-    expect(notes).to_have_text(["Insulation tests"])
-    notes.click()
+    expect(notes).to_have_text(["Holiday", "Our insulation", "Insulation tests"])
+    page.keyboard.type("tests megohm")
+    expect(notes).to_have_text(["Insulation tests", "Our insulation"])
+    notes.first.click()
     page.get_by_role("button", name="Send for Anna only").click()
     page.wait_for_url(f"**/items/{question}*")
     settle()
@@ -194,9 +194,11 @@ def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: B
 
 
 def test_only_own_texts_are_offered_and_an_enclosure_makes_no_expert(three: list[InsideNode]) -> None:
-    anna, carla, _ = three
+    anna, carla, chris = three
     words = "A lathe chatters when its spindle is loose."
     carla.publish(f"# Ours\n\n{words}", "--to", "works")
+    settle()
+    chris.pkn("edit", "Ours", "--append", "Tighten the bearing.")
     note = carla.publish(f"# Mine\n\n{words}", "--to", "private")
     question = anna.pkn("ask", "Why does my lathe spindle chatter?")["id"]
     settle()

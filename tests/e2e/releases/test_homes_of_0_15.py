@@ -18,7 +18,6 @@ from pathlib import Path
 
 import pytest
 
-from pkn_protocol.search.meaning import is_question
 from tests.support.harness import AnyNode, Node, running, wait_for
 from tests.support.helpers import awake
 from tests.support.homes import HOMES, VERAS_WORDS, unpack
@@ -144,6 +143,6 @@ def test_stored_vectors_find_by_meaning_and_nothing_is_embedded_again(tmp_path: 
         assert vera.pkn("status")["meaning"]["lacks_reranker"]
         assert not (vera.home / "models" / "reranker").exists()
         vera.pkn("config", "set", "meaning", "english")
-        question = next(words for words in FOUND_BY_MEANING if is_question(words))
+        question = "When do I see the dentist?"
         wait_for("the reranker", lambda: vera.pkn("query", question)["reranked"], seconds=120)
     assert stored_vectors(vera) == written

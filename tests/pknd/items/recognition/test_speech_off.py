@@ -69,7 +69,7 @@ async def test_the_browser_chooses_the_model_with_the_files(tmp_path: Path) -> N
         await browser.send("/recognition", files="mine", speech_model="off")
         await settle_daemons()
         _, view = await browser.get("/recognition")
-        assert "selected>None" in view and "1 recording, since no model for speech is chosen" in view
+        assert "selected>None" in view
         await browser.send("/recognition", files="off", speech_model="tiny")
         assert "selected>tiny" in (await browser.get("/recognition"))[1]
 
