@@ -8,9 +8,10 @@ import json
 import os
 import struct
 import sys
+import threading
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from multiprocessing.dummy import Pool
 from pathlib import Path
 
 import ctranslate2
@@ -96,15 +97,17 @@ class _Reranker:
         threads = min(os.process_cpu_count() or 1, _MAX_RERANKER_THREADS)
         self._bert = _Bert(converted, threads)
         self._weights = np.array(self._bert.settings["classifier_weights"], np.float32)
-        # Unlike an executor, it starts its threads at once, and a confined process can start none.
-        self._pool = Pool(threads)
+        self._pool = ThreadPoolExecutor(threads)
+        # A confined process can start no thread, so each must run once now.
+        all_started = threading.Barrier(threads)
+        list(self._pool.map(lambda _: all_started.wait(), range(threads)))
 
     def answer(self, request: bytes) -> bytes:
         bert = self._bert
         question, *texts = json.loads(request)
         first = [bert.start_token, *bert.token_ids(question)[:_MAX_QUESTION_TOKENS], bert.end_token]
         seconds = [[*bert.token_ids(text)[:_MAX_PASSAGE_TOKENS], bert.end_token] for text in texts]
-        logits = self._pool.map(partial(self._score_pair, first), seconds, chunksize=1)
+        logits = list(self._pool.map(partial(self._score_pair, first), seconds))
         return np.array(logits, "<f4").tobytes()
 
     def _score_pair(self, first: list[int], second: list[int]) -> float:
