@@ -343,6 +343,8 @@ def test_an_upgrade_offers_a_better_reading_once_and_a_member_gets_it(tmp_path: 
         running(anna := InsideNode("Anna", tmp_path)),
         running(olga := InsideNode("Olga", tmp_path)),
     ):
+        # The upgrade has turned speech off, since she never had a transcript.
+        anna.pkn("config", "set", "speech_model", "base")
         olga.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
         settle_nodes()
         status = anna.run("status")
