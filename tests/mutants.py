@@ -58,7 +58,7 @@ RULES_ON_READERS = {
     "importing/limits.py": (),
     "importing/folder_choices.py": (),
     "importing/scan.py": ("chosen_audience", "usual_audience"),
-    "importing/kept_back/item_limits.py": ("_stated_limit",),
+    "importing/held_back/item_limits.py": ("_stated_limit",),
 }
 """The daemon's files that tests/readers covers. Each has the functions that count, unless all do."""
 TOO_SLOW = ("tests/protocol/reconciliation/test_compare.py::test_every_difference_of_larger_sets_is_found",)

@@ -36,7 +36,7 @@ def attach_pictures(app: App, note: str, published: Published, options: PublishR
         widen=options.widen,
     )
     if can_ask() and not options.widen:
-        request, reply = ask_questions(app, replace(request, unshown=()), may_share_kept=True)
+        request, reply = ask_questions(app, replace(request, unshown=()), may_share_held_back=True)
         widened = [item for item in read(ImportSummary, reply).left if item.widened]
         for item in widened:
             app.tell(sanitized(f"{short_path(item.path)} was published before, for {item.audience}"))

@@ -98,5 +98,5 @@ def _print_review(app: App, review: Review) -> None:
         if command:
             app.say(f"  → to change: {typed(command)}")
         if any(entry.files for entry in entries):
-            app.say(f"  → to keep a file back: {typed('import FILE --to private')}")
+            app.say(f"  → to hold a file back: {typed('import FILE --to private')}")
     app.say()

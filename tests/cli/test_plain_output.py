@@ -152,8 +152,8 @@ def test_a_good_result_gets_warnings_but_no_hint_on_the_minus(
 def test_follow_counts_kept_back_files_as_waiting(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
     folder = FollowedFolder("/notes", "trusted", 60, "following", kept_back=(FileNote("day.md", "ignored"),))
     daemon.on("GET", "/v1/folders", {"folders": [to_json(folder)]})
-    assert cells(screen("follow")[1])[4] == "1 kept back"
-    assert cells(run("follow").stdout.splitlines()[1])[4] == "1 kept back"
+    assert cells(screen("follow")[1])[4] == "1 held back"
+    assert cells(run("follow").stdout.splitlines()[1])[4] == "1 held back"
 
 
 def test_status_leaves_technical_fields_to_a_pipe(daemon: FakeDaemon, screen: Screen, run: Run) -> None:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pknd.importing.kept_back.item_limits import _stated_limit
+from pknd.importing.held_back.item_limits import _stated_limit
 from pknd.importing.limits import (
     AtMost,
     Cause,
@@ -150,14 +150,14 @@ def test_the_readers_of_a_file_and_the_reason(case):
 
 
 KEY = AtMost(Cause.CREDENTIAL, "a key", "private")
-FORMER_DRAFT = AtMost(Cause.KEPT_BACK, "a former draft", STAFF)
+FORMER_DRAFT = AtMost(Cause.HELD_BACK, "a former draft", STAFF)
 HIDDEN = NoNewReaders(Cause.UNSHOWN, "hidden")
 IN_STAFF_NOTE = ShownBy(frozenset({STAFF}))
 LIMITS: dict[str, Any] = {
     "none": ([], [], "public"),
     "a key": ([KEY], [], "private"),
     "a key with a yes": ([KEY], [Cause.CREDENTIAL], "public"),
-    "a key with another yes": ([KEY, FORMER_DRAFT], [Cause.KEPT_BACK], "private"),
+    "a key with another yes": ([KEY, FORMER_DRAFT], [Cause.HELD_BACK], "private"),
     "the earlier cause": ([KEY, FORMER_DRAFT], [], "private"),
     "the remaining cause": ([KEY, FORMER_DRAFT], [Cause.CREDENTIAL], "staff"),
     "hidden content": ([HIDDEN], [], "private"),
@@ -201,7 +201,7 @@ def test_a_text_limits_its_item_for_later_unless_it_says_public():
 @pytest.mark.parametrize(("reason", "shown"), [("a draft", "a draft"), ("", "its text says private")])
 def test_a_limit_keeps_its_reason(reason, shown):
     limit = _stated_limit(replace(RULES, stated_in_file="private", reason=reason))
-    assert limit and limit.reason == f"it was kept back at its import: {shown}"
+    assert limit and limit.reason == f"it was held back at its import: {shown}"
 
 
 def test_a_copy_of_anothers_item_is_private_unless_that_is_public_or_a_teams():

@@ -14,9 +14,9 @@ from pkn_protocol.records.circles import EpochKey, seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
+from pkn_protocol.sync.cached_root import roots_read
 from pkn_protocol.sync.effects import Compute, Computed, Effect, ReadRows
 from pkn_protocol.sync.facts import Circle, Circles, RowsQuery, RowsRead
-from pkn_protocol.sync.kept_root import roots_read
 from pkn_protocol.sync.wants import PairKey
 from tests.sim import answers
 from tests.sim.meetings import Meetings

@@ -16,7 +16,7 @@ from pknd.storage.store.engine.migration import MIGRATIONS
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.discussion.remarks import IS_REMARK
 from pknd.storage.store.records.recomputation import RECOMPUTATIONS, recompute
-from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.held_back import hash_path
 from tests.support.empty_store import new_store
 from tests.support.harness import AnyNode, Node
 from tests.support.inside import Inside

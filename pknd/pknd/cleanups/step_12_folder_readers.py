@@ -9,7 +9,7 @@ from pathlib import Path
 from pkn_protocol.records.ids import Cid
 from pknd.cleanups.upgrade import Upgrade
 from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
-from pknd.importing.kept_back.item_limits import limit_of
+from pknd.importing.held_back.item_limits import limit_of
 from pknd.importing.structure.folder_planning import get_import_root
 from pknd.items.publishing.uploads import is_uploaded
 from pknd.social.trust.audiences import widens_audience

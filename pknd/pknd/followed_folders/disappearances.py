@@ -1,4 +1,4 @@
-"""Kept-back folders that have vanished from one followed folder, and since when.
+"""Held-back folders that have vanished from one followed folder, and since when.
 
 A pull or a sync takes a moment, so a scan may see a folder gone before it sees the folder's new name.
 """
@@ -11,8 +11,8 @@ from pknd.base.errors import DomainError
 from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.followed_folders.scan import FolderScan
 from pknd.formats.capture.files.reading import capture_file
-from pknd.importing.kept_back.renamed_folders import RenamedFolders, RenamedFolderSearch
-from pknd.importing.kept_back.vanished_folders import find_vanished_folders
+from pknd.importing.held_back.renamed_folders import RenamedFolders, RenamedFolderSearch
+from pknd.importing.held_back.vanished_folders import find_vanished_folders
 from pknd.items.sources.files import find_source, snapshot_file
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder
@@ -27,7 +27,7 @@ class Disappearances:
 
     def __init__(self, env: Environment, folder: FollowedFolder) -> None:
         self.due_time: float | None = None
-        """The monotonic time at which the search for a vanished kept-back folder ends, if one goes on."""
+        """The monotonic time at which the search for a vanished held-back folder ends, if one goes on."""
         self._env = env
         self._root = folder.path
         self._moment_s = min(max(folder.quiet_seconds, _MIN_MOMENT_S), _MAX_MOMENT_S)

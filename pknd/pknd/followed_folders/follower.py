@@ -52,8 +52,8 @@ from pknd.followed_folders.unseen_warnings import UnseenWarnings
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_selection import SelectedFiles, waiting_folders
+from pknd.importing.held_back.merge_conflicts import CONFLICT_IN_CODE_NOTICE
 from pknd.importing.import_files import Importer
-from pknd.importing.kept_back.merge_conflicts import CONFLICT_IN_CODE_NOTICE
 from pknd.importing.matching.missing_files import find_freed_names, find_missing_paths
 from pknd.importing.scan import describe_failure
 from pknd.items.publishing.consent import Consent
@@ -64,7 +64,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.settings import FOLDER_NARROWINGS
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
 from pknd.storage.store.sources.gone_files import predates_upgrade, vacated_paths, with_fate
-from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.held_back import hash_path
 from pknd.storage.store.sources.link_states import LinkState, set_link_states, with_link_state
 from pknd.storage.store.sources.source_files import Fate, Source, lift_bans, source_at
 
@@ -99,13 +99,13 @@ _WATCH_LIMIT_MESSAGE = "the system watches no more folders (on Linux: sysctl fs.
 
 
 @value_class
-class _KeptBackFile:
+class _HeldBackFile:
     """A file that is not shared until the user approves."""
 
     stamp: bytes
     reason: str
     source: Source | None
-    """The item and version that had been published from this path when the file was kept back, if any."""
+    """The item and version that had been published from this path when the file was held back, if any."""
 
 
 _SECRET_CODES = (NoticeCode.UNSHOWN, NoticeCode.CREDENTIAL, NoticeCode.CREDENTIAL_IN_CHANGE)
@@ -150,7 +150,7 @@ class FolderFollower:
         self._debouncer = ChangeDebouncer(folder.quiet_seconds)
         self._failed: dict[str, tuple[bytes, float, str]] = {}
         """Files whose import failed, by path: (hash of the file's state, time of the failure, error)."""
-        self._kept_back_files: dict[str, _KeptBackFile] = {}
+        self._held_back_files: dict[str, _HeldBackFile] = {}
         self._left_out_recorder = LeftOutRecorder(env, str(folder.path))
         self._missing_paths: set[Path] = set()
         self._vacated_bans: set[bytes] = set()
@@ -195,20 +195,20 @@ class FolderFollower:
             if not NoticeCode.ERASED_WORDS.matches(error) and error != CONFLICT_IN_CODE_NOTICE
         ]
 
-    async def list_kept_back(self) -> list[FileNote]:
+    async def list_held_back(self) -> list[FileNote]:
         """List the files and folders that wait for the user's approval."""
-        kept_back = dict(self._kept_back_files)
+        held_back = dict(self._held_back_files)
 
         def find_republished(db: sqlite3.Connection) -> list[str]:
-            return [path for path, file in kept_back.items() if source_at(db, Path(path)) != file.source]
+            return [path for path, file in held_back.items() if source_at(db, Path(path)) != file.source]
 
         # A command that names the file changes nothing in the folder.
-        for path in await self._env.store.read(find_republished) if kept_back else ():
-            self._kept_back_files.pop(path, None)
+        for path in await self._env.store.read(find_republished) if held_back else ():
+            self._held_back_files.pop(path, None)
             self._request_whole_scan()
         files = [
             FileNote(format_path(Path(path)), file.reason)
-            for path, file in sorted(self._kept_back_files.items())
+            for path, file in sorted(self._held_back_files.items())
         ]
         files += [
             FileNote(format_path(Path(path)), error)
@@ -217,19 +217,19 @@ class FolderFollower:
         ]
         return files + waiting_folders(self.skipped_files)
 
-    async def share_kept_back(
+    async def share_held_back(
         self, names: Collection[str], consent: Consent
     ) -> AsyncGenerator[Progress | ImportSummary]:
         """Publish files and folders that waited for the user's approval.
 
-        `names` are their paths, as `list_kept_back` gives them. Files with a merge conflict count too.
+        `names` are their paths, as `list_held_back` gives them. Files with a merge conflict count too.
         """
-        kept_back_paths = [
-            *map(Path, self._kept_back_files),
-            *(file.path for file in self.skipped_files if file.is_kept_back),
+        held_back_paths = [
+            *map(Path, self._held_back_files),
+            *(file.path for file in self.skipped_files if file.is_held_back),
             *self._list_conflicted_paths(),
         ]
-        approved_paths = [path for path in kept_back_paths if format_path(path) in names]
+        approved_paths = [path for path in held_back_paths if format_path(path) in names]
         self._check_consent_to_secrets(approved_paths, consent)
         scan_result = await run_in_own_thread(
             partial(scan_folder, self._env.store, self.folder, frozenset(), allowed=approved_paths)
@@ -237,7 +237,7 @@ class FolderFollower:
         if scan_result is None:
             raise DomainError(ErrorCode.CONFLICT, "the folder is missing or empty", "bring it back first")
         for name in map(str, approved_paths):
-            waiting = self._kept_back_files.get(name)
+            waiting = self._held_back_files.get(name)
             if (
                 waiting
                 and (NoticeCode.UNSHOWN.matches(waiting.reason) or NoticeCode.GUESS.matches(waiting.reason))
@@ -251,8 +251,8 @@ class FolderFollower:
             for file in scan_result.changed.values()
             if not allowed_set.isdisjoint((file.path, *file.path.parents))
         ]
-        still_kept_back = [
-            file for file in self._list_kept_back_found_files() if file.path not in allowed_set
+        still_held_back = [
+            file for file in self._list_held_back_found_files() if file.path not in allowed_set
         ]
         selection = SelectedFiles(
             files,
@@ -260,7 +260,7 @@ class FolderFollower:
             keeps_audience=True,
             missing=self._missing_paths,
             later_files=[file.path for file in self._last_scan.changed.values() if file not in files],
-            left_out=[*scan_result.skipped_files, *still_kept_back],
+            left_out=[*scan_result.skipped_files, *still_held_back],
             allowed=approved_paths,
             prose_paths=self._select_prose(approved_paths, consent),
         )
@@ -269,9 +269,9 @@ class FolderFollower:
             async for step in steps:
                 if isinstance(step, ImportSummary):
                     still_waiting = {file.path for file in step.kept_back}
-                    self._kept_back_files = {
+                    self._held_back_files = {
                         path: file
-                        for path, file in self._kept_back_files.items()
+                        for path, file in self._held_back_files.items()
                         if Path(path) not in allowed_set or format_path(Path(path)) in still_waiting
                     }
                     self.skipped_files = [file for file in self.skipped_files if file.path not in allowed_set]
@@ -285,7 +285,7 @@ class FolderFollower:
         if consent.can_ask or consent.covers_all:
             return
         for path in paths:
-            waiting = self._kept_back_files.get(str(path))
+            waiting = self._held_back_files.get(str(path))
             if waiting and any(code.matches(waiting.reason) for code in _SECRET_CODES):
                 problem = f"nothing was shared, because of {format_path(path)}: {waiting.reason}"
                 raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.SEND_ANYWAY))
@@ -295,11 +295,11 @@ class FolderFollower:
         if consent.reads_as_prose:
             return approved_paths
         quoted = (
-            path for path, file in self._kept_back_files.items() if NoticeCode.GUESS.matches(file.reason)
+            path for path, file in self._held_back_files.items() if NoticeCode.GUESS.matches(file.reason)
         )
         return set(map(Path, quoted)).intersection(approved_paths) if consent.can_ask else ()
 
-    async def record_kept_back(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
+    async def record_held_back(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
         """Remember the files that an import did not share because they need the user's approval.
 
         `stamps` has a state hash for each file that the import read.
@@ -307,16 +307,16 @@ class FolderFollower:
         reasons = {file.path: file.note for file in summary.kept_back}
         paths = [path for path in stamps if format_path(Path(path)) in reasons] if reasons else []
 
-        def read(db: sqlite3.Connection) -> dict[str, _KeptBackFile]:
+        def read(db: sqlite3.Connection) -> dict[str, _HeldBackFile]:
             return {
-                path: _KeptBackFile(stamps[path], reasons[format_path(Path(path))], source_at(db, Path(path)))
+                path: _HeldBackFile(stamps[path], reasons[format_path(Path(path))], source_at(db, Path(path)))
                 for path in paths
             }
 
-        kept_back = await self._env.store.read(read) if paths else {}
-        self._kept_back_files = {
-            path: file for path, file in self._kept_back_files.items() if path not in stamps
-        } | kept_back
+        held_back = await self._env.store.read(read) if paths else {}
+        self._held_back_files = {
+            path: file for path, file in self._held_back_files.items() if path not in stamps
+        } | held_back
 
     def _list_conflicted_paths(self) -> list[Path]:
         return [
@@ -325,12 +325,12 @@ class FolderFollower:
             if NoticeCode.MERGE_CONFLICT.matches(error)
         ]
 
-    def _list_kept_back_found_files(self) -> list[FoundFile]:
+    def _list_held_back_found_files(self) -> list[FoundFile]:
         """Convert the files that wait for approval to `FoundFile` objects, marked as skipped."""
         root = self.folder.path
         return [
-            FoundFile(Path(path), root, skip_reason=file.reason, is_kept_back=True)
-            for path, file in self._kept_back_files.items()
+            FoundFile(Path(path), root, skip_reason=file.reason, is_held_back=True)
+            for path, file in self._held_back_files.items()
         ]
 
     async def run(self) -> None:
@@ -466,13 +466,13 @@ class FolderFollower:
         self, files: Sequence[FoundFile], find_postponed: Callable[[], Container[str]]
     ) -> SelectedFiles:
         paths = {file.path for file in files}
-        kept_back = (file for file in self._list_kept_back_found_files() if file.path not in paths)
+        held_back = (file for file in self._list_held_back_found_files() if file.path not in paths)
         return SelectedFiles(
             files,
             self.folder.default_audience,
             keeps_audience=True,
             postponed_paths=find_postponed,
-            left_out=[*self.skipped_files, *kept_back],
+            left_out=[*self.skipped_files, *held_back],
             later_files=[file.path for file in self._last_scan.changed.values() if file.path not in paths],
             missing=self._missing_paths,
         )
@@ -598,8 +598,8 @@ class FolderFollower:
         """Let a scan's changed files begin or continue their rest."""
         self._last_scan = scan_result
         self.skipped_files = scan_result.skipped_files
-        self._kept_back_files = {
-            path: file for path, file in self._kept_back_files.items() if path in scan_result.changed
+        self._held_back_files = {
+            path: file for path, file in self._held_back_files.items() if path in scan_result.changed
         }
         self.newly_ignored.update(file.path for file in scan_result.skipped_files if file.is_newly_skipped)
         waiting = self._debouncer.waiting_files
@@ -607,7 +607,7 @@ class FolderFollower:
         states = await run_in_own_thread(partial(read_file_states, changed))
         self._debouncer.update(states, self._env.monotonic(), first_event_at)
         stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
-        await self._left_out_recorder.record_kept_back_copies(stamps)
+        await self._left_out_recorder.record_held_back_copies(stamps)
         await self._disappearances.update(scan_result)
         for path in self._failed.keys() - scan_result.changed.keys():
             del self._failed[path]
@@ -619,8 +619,8 @@ class FolderFollower:
         until it changes, or until its retry delay has passed.
         """
         if (
-            kept_back_file := self._kept_back_files.get(path)
-        ) is not None and kept_back_file.stamp == self._last_scan.stamps.get(path):
+            held_back_file := self._held_back_files.get(path)
+        ) is not None and held_back_file.stamp == self._last_scan.stamps.get(path):
             return False
         last_failure = self._failed.get(path)
         if last_failure is None or last_failure[0] != self._last_scan.stamps.get(path):
@@ -667,7 +667,7 @@ class FolderFollower:
                 error_by_path |= {file.path: file.note for file in list_held_changes(summary)}
                 await self._record_file_notes(summary)
                 await self.narrowing_warnings.add(summary.notes)
-                await self.record_kept_back(
+                await self.record_held_back(
                     summary, {path: stamps[path] for path in paths if path not in postponed_paths}
                 )
         if is_pruning and self._vacated_bans:
@@ -686,7 +686,7 @@ class FolderFollower:
                 self._failed[path] = stamps[path], now, error_text
                 continue
             self._failed.pop(path, None)
-            if path not in self._kept_back_files:
+            if path not in self._held_back_files:
                 self._known_stamps.add(stamps[path])
         # A note that is still to be named is looked at again after a restart.
         done_stamps = [

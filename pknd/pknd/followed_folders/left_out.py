@@ -18,28 +18,28 @@ from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.formats.capture.files.reading import capture_file
 from pknd.importing.file_hashes import hash_file
-from pknd.importing.kept_back.kept_back_matches import (
+from pknd.importing.held_back.held_back_matches import (
     build_lasting_row,
-    find_kept_back_rows,
+    find_held_back_rows,
     has_template_text,
     is_copy_of,
 )
-from pknd.importing.kept_back.kept_back_rows import (
+from pknd.importing.held_back.held_back_rows import (
     RememberedPath,
     build_left_out_rows,
     folders_to_remember,
     is_content_shared,
     single_files_to_remember,
 )
-from pknd.importing.kept_back.templates import TemplateFinder
+from pknd.importing.held_back.templates import TemplateFinder
 from pknd.items.sources.files import snapshot_file
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.kept_back import (
+from pknd.storage.store.sources.held_back import (
     Extent,
-    KeptBackFile,
+    HeldBackFile,
     Reason,
-    has_kept_back_files,
-    remember_kept_back,
+    has_held_back_files,
+    remember_held_back,
 )
 
 _RELIST_INTERVAL_S = 600.0
@@ -87,8 +87,8 @@ class LeftOutRecorder:
         self._ignored_folders = folders
         await self._list_folders(is_due=is_due)
 
-    async def record_kept_back_copies(self, stamps: Mapping[str, bytes]) -> None:
-        """Record the changed files that match a kept-back file (one that is shared only with approval).
+    async def record_held_back_copies(self, stamps: Mapping[str, bytes]) -> None:
+        """Record the changed files that match a held-back file (one that is shared only with approval).
 
         This must happen at once, since a later edit could hide the match.
         """
@@ -96,7 +96,7 @@ class LeftOutRecorder:
         if unchecked:
             await self._write_rows(
                 await run_in_own_thread(
-                    lambda: self._env.store.read_blocking(partial(_build_kept_back_copy_rows, unchecked))
+                    lambda: self._env.store.read_blocking(partial(_build_held_back_copy_rows, unchecked))
                 )
             )
         self._checked_stamps = dict(stamps)
@@ -142,18 +142,18 @@ class LeftOutRecorder:
         ):
             await self._env.store.write(partial(rows.save, now=self._env.now()))
 
-    async def _write_rows(self, rows: Sequence[KeptBackFile]) -> None:
+    async def _write_rows(self, rows: Sequence[HeldBackFile]) -> None:
         if rows:
-            await self._env.store.write(partial(remember_kept_back, rows=rows, now=self._env.now()))
+            await self._env.store.write(partial(remember_held_back, rows=rows, now=self._env.now()))
 
 
-def _build_kept_back_copy_rows(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
-    """Build database rows for the files that match a kept-back file by path, inode or content."""
+def _build_held_back_copy_rows(paths: Iterable[str], db: sqlite3.Connection) -> list[HeldBackFile]:
+    """Build database rows for the files that match a held-back file by path, inode or content."""
     rows = []
     templates = TemplateFinder()
-    for path in map(Path, paths if has_kept_back_files(db) else ()):
+    for path in map(Path, paths if has_held_back_files(db) else ()):
         hashes = hash_file(path)
-        if hashes is None or not (matched := find_kept_back_rows(db, hashes, is_new=False)):
+        if hashes is None or not (matched := find_held_back_rows(db, hashes, is_new=False)):
             continue
         if any(row.reason == Reason.NARROWER and row.place == hashes.path_hash for row in matched):
             continue

@@ -19,7 +19,7 @@ from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.formats.capture.files.ignore_rules import IgnoreRules
 from pknd.importing.file_hashes import STAMP_BYTES, compute_stamp, hash_file
 from pknd.storage.store.sources.folders import FollowedFolder
-from pknd.storage.store.sources.kept_back import kept_back_trees
+from pknd.storage.store.sources.held_back import held_back_trees
 from pknd.storage.store.sources.source_files import has_sources_below, source_at
 from pknd.storage.store.store import Store
 
@@ -40,10 +40,10 @@ class FolderScan:
     """The stamps of the files that were imported already."""
     rechecks_ignore_rules: bool = False
     """Whether ignore rules are applied to known files too."""
-    kept_back_marks: AbstractSet[bytes] = frozenset()
-    """Hashes of the paths and inodes of the folders that are kept back: not shared without approval."""
+    held_back_marks: AbstractSet[bytes] = frozenset()
+    """Hashes of the paths and inodes of the folders that are held back: not shared without approval."""
     may_enter: Callable[[Path], bool] = field(default=lambda _: False)
-    """Function that tells whether to enter a kept-back folder all the same."""
+    """Function that tells whether to enter a held-back folder all the same."""
     focus: AbstractSet[str] | None = None
     """The only files to look at, with the folders above them. None means all."""
     stamps: dict[str, bytes] = field(default_factory=dict)
@@ -62,10 +62,10 @@ class FolderScan:
     def covers(self, path: str) -> bool:
         return self.focus is None or path in self.focus
 
-    def kept_back_reason(self, folder: str) -> str | None:
-        if not self.kept_back_marks or (hashes := hash_file(folder)) is None:
+    def held_back_reason(self, folder: str) -> str | None:
+        if not self.held_back_marks or (hashes := hash_file(folder)) is None:
             return None
-        if self.kept_back_marks.isdisjoint((hashes.path_hash, hashes.identity)) or self.may_enter(
+        if self.held_back_marks.isdisjoint((hashes.path_hash, hashes.identity)) or self.may_enter(
             Path(folder)
         ):
             return None
@@ -105,9 +105,9 @@ def scan_folder(
     began_at = time.perf_counter()
     if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
         return None
-    kept_back_marks = {
+    held_back_marks = {
         folder_hash
-        for row in store.read_blocking(kept_back_trees)
+        for row in store.read_blocking(held_back_trees)
         for folder_hash in (row.place, row.identity)
         if folder_hash
     }
@@ -118,7 +118,7 @@ def scan_folder(
             partial(has_sources_below, folder=tree)
         )
 
-    result = FolderScan(known_stamps, rechecks_ignore_rules, kept_back_marks, may_enter, focus)
+    result = FolderScan(known_stamps, rechecks_ignore_rules, held_back_marks, may_enter, focus)
     for file in walk([folder.path], known_files=result):
         if file.problem is None and file.skip_reason is None:
             result.changed[str(file.path)] = file

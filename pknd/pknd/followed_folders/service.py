@@ -36,8 +36,8 @@ from pknd.formats.capture.files.folder import mailbox_import_error
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_selection import SelectedFiles, ignored_files
 from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
+from pknd.importing.held_back.newly_private import mark_newly_private
 from pknd.importing.import_files import Importer
-from pknd.importing.kept_back.newly_private import mark_newly_private
 from pknd.importing.pruning import describe_gone
 from pknd.importing.reporting.left_behind import (
     LEFT_OUT_AUDIENCE,
@@ -170,7 +170,7 @@ class FollowedFolderService:
         await self._stop_follower(folder.path)
         await self._env.store.pause.allow(f"folder {folder.path}")
         follower = FolderFollower(self._env, self._importer, folder)
-        await follower.record_kept_back(summary, scan_result.stamps)
+        await follower.record_held_back(summary, scan_result.stamps)
         self._start_follower(follower)
         yield await report_overshared_items(
             self._env.store, summary, import_request.paths, self._importer.people
@@ -179,7 +179,7 @@ class FollowedFolderService:
     def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary]:
         """Publish the files that waited for the user's approval, and that the user has now approved."""
         follower = self._find_follower(request.path)
-        return follower.share_kept_back(frozenset(request.files), current_consent())
+        return follower.share_held_back(frozenset(request.files), current_consent())
 
     async def prune(self, request: PruneRequest) -> AsyncGenerator[Progress | ImportSummary]:
         """Put into the trash, or keep, the items of deleted files that wait for the user's answer."""
@@ -227,11 +227,11 @@ class FollowedFolderService:
                     f"a followed folder waits for {format_path(cause.filename or path)}, which cannot be read"
                 )
                 alerts.append(AlertKind.FOLDER_UNREAD.fault(text))
-            if kept_back := await follower.list_kept_back():
-                and_more_text = f" and {len(kept_back) - 1} more" if len(kept_back) > 1 else ""
-                text = f"a followed folder keeps back {kept_back[0].path}{and_more_text} until you say yes"
-                if NoticeCode.GUESS.matches(kept_back[0].note):
-                    text += f": {kept_back[0].note}"
+            if held_back := await follower.list_held_back():
+                and_more_text = f" and {len(held_back) - 1} more" if len(held_back) > 1 else ""
+                text = f"a followed folder holds back {held_back[0].path}{and_more_text} until you say yes"
+                if NoticeCode.GUESS.matches(held_back[0].note):
+                    text += f": {held_back[0].note}"
                 alerts.append(AlertKind.FOLDER_KEPT_BACK.fault(text))
             if gone := await self._list_gone(path, Fate.ASKED):
                 names = summarise_names([source.path.name for source in gone], 3)
@@ -454,5 +454,5 @@ class FollowedFolderService:
             pages=is_for_team if folder.as_pages is None else folder.as_pages,
             chosen_pages=folder.as_pages,
             readers_edit=lets_readers_edit(folder.audience or folder.default_audience, people),
-            kept_back=tuple(await follower.list_kept_back()),
+            kept_back=tuple(await follower.list_held_back()),
         )

@@ -8,7 +8,7 @@ from pkn_protocol.control.people import BlockPlan, Person
 from pkn_protocol.records.ids import parse_did_key
 from pkn_protocol.tie_words import describe_ties
 from pknd.frontends.services import Services
-from pknd.items.deleting.kept_history import histories_quoting
+from pknd.items.deleting.rescued_history import histories_quoting
 
 _MAX_NAMED_NOTES = 10
 

@@ -1,6 +1,6 @@
 """Hashes of a file's path, inode and content.
 
-A stamp tells that a file is unchanged. The other hashes recognise a kept-back file later: one that must not
+A stamp tells that a file is unchanged. The other hashes recognise a held-back file later: one that must not
 be shared without the user's approval.
 """
 
@@ -16,7 +16,7 @@ from pkn_system import system
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.items.sources.files import digest_of_content
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.sources.kept_back import HASH_BYTES, Extent, KeptBackFile, Reason, hash_path
+from pknd.storage.store.sources.held_back import HASH_BYTES, Extent, HeldBackFile, Reason, hash_path
 
 STAMP_BYTES = 12
 _FINE_TICK_NS = 100_000_000
@@ -43,11 +43,11 @@ class FileHashes(NamedTuple):
     """Whether the file's front matter may name an audience other than private."""
     file_stat: os.stat_result
 
-    def to_kept_back_row(
+    def to_held_back_row(
         self, reason: str, audience: str = PRIVATE, extent: Extent = Extent.FILE
-    ) -> KeptBackFile:
-        """Build the database row that remembers this file as kept back."""
-        return KeptBackFile(
+    ) -> HeldBackFile:
+        """Build the database row that remembers this file as held back."""
+        return HeldBackFile(
             self.path_hash,
             self.content,
             self.identity,
@@ -61,8 +61,8 @@ class FileHashes(NamedTuple):
             written=max(min(self.file_stat.st_mtime_ns, self.file_stat.st_ctime_ns), 0),
         )
 
-    def is_older_than(self, row: KeptBackFile) -> bool:
-        """Tell whether this file got its content earlier than the kept-back file of `row` did.
+    def is_older_than(self, row: HeldBackFile) -> bool:
+        """Tell whether this file got its content earlier than the held-back file of `row` did.
 
         For example, a note is older than its backup copy.
         """

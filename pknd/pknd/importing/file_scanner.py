@@ -23,9 +23,9 @@ from pknd.formats.capture.notes.drawings import is_canvas, shown_files
 from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.pages.mails import is_mail_file
+from pknd.importing.held_back.guessed_notes import GuessCheck, SettledGuess
+from pknd.importing.held_back.merge_conflicts import find_merge_conflict
 from pknd.importing.job import ImportJob
-from pknd.importing.kept_back.guessed_notes import GuessCheck, SettledGuess
-from pknd.importing.kept_back.merge_conflicts import find_merge_conflict
 from pknd.importing.limits import AtMost, Cause, Skip, keep_as_shared
 from pknd.importing.mails import SHARED_ALREADY, STAYS_FILE, MailCheck
 from pknd.importing.matching.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
@@ -77,7 +77,7 @@ _WITHDRAWN = Skip(
     Cause.WITHDRAWN,
     "a page with its name and title was moved to other readers; share that one to undo the move",
 )
-_NEW_MARKS_REASON = "it was shared with parts that pkn now keeps back"
+_NEW_MARKS_REASON = "it was shared with parts that pkn now holds back"
 
 
 class FileScanner:

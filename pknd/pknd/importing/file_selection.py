@@ -54,7 +54,7 @@ def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
     return tuple(
         IgnoredFile(format_path(file.path), file.skip_reason, file.is_secret, file.is_newly_skipped)
         for file in found_files
-        if file.skip_reason is not None and not file.is_kept_back
+        if file.skip_reason is not None and not file.is_held_back
     )
 
 
@@ -63,5 +63,5 @@ def waiting_folders(found_files: Iterable[FoundFile]) -> list[FileNote]:
     return [
         FileNote(format_path(folder.path), folder.skip_reason or "")
         for folder in found_files
-        if folder.is_kept_back
+        if folder.is_held_back
     ]

@@ -11,7 +11,7 @@ from pknd.social.trust.audiences import choose_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.settings import FOLDER_READERS
 from pknd.storage.store.sources.folders import followed_folders
-from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.held_back import hash_path
 
 
 class FolderChoice(NamedTuple):

@@ -20,7 +20,7 @@ class Cause(IntEnum):
     HISTORY = auto()  # It may have been renamed, or was shared under earlier rules.
     UNSHOWN = auto()  # It has hidden content, or a value that a label calls secret.
     UNMARKED = auto()  # Its own program publishes only notes with a mark.
-    KEPT_BACK = auto()
+    HELD_BACK = auto()
     NOTES = auto()  # The notes that show the file.
 
 
@@ -48,7 +48,7 @@ class AtMost:
     reason: str
     audience: str
     notice: str | None = None
-    """Why pkn would now keep back this unchanged file, which an earlier release has shared."""
+    """Why pkn would now hold back this unchanged file, which an earlier release has shared."""
 
 
 @value_class

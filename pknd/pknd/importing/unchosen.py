@@ -28,7 +28,7 @@ def find_unchosen_paths(job: ImportJob, scan: ImportScan) -> list[Path]:
 
 
 def explain_private_files(job: ImportJob, scan: ImportScan, unchosen: Sequence[Path]) -> Iterator[FileNote]:
-    """Say why new files stay private although no rule keeps them back."""
+    """Say why new files stay private although no rule holds them back."""
     for path in unchosen:
         yield _suggest(path, "no readers were named, so what is new stays private", TRUSTED)
     if scan.requested_audience or scan.keeps_audience:

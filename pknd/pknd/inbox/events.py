@@ -35,7 +35,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pknd.items.versions.item_text import load_full_history, load_versions
 from pknd.storage.store.news.arrivals import QueuedArrival
 from pknd.storage.store.records.deleting.drops import drops_of
-from pknd.storage.store.records.deleting.kept_copies import kept_copy_of
+from pknd.storage.store.records.deleting.rescued_copies import rescued_copy_of
 from pknd.storage.store.records.items.audience_changes import replacement_or_trashed
 from pknd.storage.store.records.items.earlier_trash import is_trashed_before_joining
 from pknd.storage.store.records.items.late_versions import is_concealed, is_late
@@ -62,7 +62,7 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
     if arrival.kind != PLACE and arrival.kind not in ITEM_KINDS:
         return None
     if not arrival.is_later_version:
-        copy = kept_copy_of(db, arrival.item) if arrival.author == me else None
+        copy = rescued_copy_of(db, arrival.item) if arrival.author == me else None
         if copy is None:
             return None
         if copy.was_withdrawn:

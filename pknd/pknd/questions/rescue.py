@@ -1,4 +1,4 @@
-"""Whether a sent note has words that its writer would lose with it (SPEC, Pages, Kept words)."""
+"""Whether a sent note has words that its writer would lose with it (SPEC, Pages, Rescued words)."""
 
 import re
 import sqlite3

@@ -57,7 +57,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.index.index import languages
-from pknd.storage.store.records.deleting.kept_copies import is_rescued
+from pknd.storage.store.records.deleting.rescued_copies import is_rescued
 from pknd.storage.store.records.items.places import place_of
 from pknd.storage.store.records.items.states import owner_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_record

@@ -9,8 +9,8 @@ from pknd.base.memo import Memo, Slot
 from pknd.search.first_screen import FurtherHits, UnquotedHit
 from pknd.search.local_search import LocalSearch
 
-_MAX_KEPT_LISTS = 32
-_KEPT_SECONDS = 10 * 60
+_MAX_CACHED_LISTS = 32
+_CACHE_SECONDS = 10 * 60
 """Long enough to read the first results."""
 _KEY_BYTES = 8
 
@@ -21,7 +21,7 @@ class FurtherResults:
     def __init__(self, local_search: LocalSearch, monotonic: Callable[[], float]) -> None:
         self._local_search = local_search
         self._monotonic = monotonic
-        self._lists = Memo(_MAX_KEPT_LISTS)
+        self._lists = Memo(_MAX_CACHED_LISTS)
 
     def keep(self, hits: Sequence[UnquotedHit]) -> str:
         """Return the key of a list. It stays the same if the peers' answers leave the list as it was."""
@@ -31,13 +31,13 @@ class FurtherResults:
         self._lists.slot(key).store((self._monotonic(), further))
         return key
 
-    async def quote_kept(self, key: str) -> tuple[Hit, ...] | None:
-        """Quote those hits of a list that the user may still see. Return None if it is no longer kept."""
+    async def quote_cached(self, key: str) -> tuple[Hit, ...] | None:
+        """Quote those hits of a list that the user may still see. Return None if it is no longer cached."""
         slot: Slot[tuple[float, FurtherHits]] = self._lists.slot(key)
         if slot.value is None:
             return None
-        kept_at, further = slot.value
-        if self._monotonic() - kept_at > _KEPT_SECONDS:
+        cached_at, further = slot.value
+        if self._monotonic() - cached_at > _CACHE_SECONDS:
             return None
         return await self._local_search.quote(further)
 

@@ -11,8 +11,8 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.reconciliation.compare import Effects
 from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId
+from pkn_protocol.sync.cached_root import RootsRead
 from pkn_protocol.sync.facts import ConnectionId, RowName, RowsQuery, RowsRead, Stored
-from pkn_protocol.sync.kept_root import RootsRead
 from pkn_protocol.values import value_class
 
 

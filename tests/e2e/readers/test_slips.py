@@ -63,7 +63,7 @@ def test_a_repeated_import_asks_on_a_terminal(anna, tmp_path):
         for answers in (["n"], ["y", "y"]):
             assert not anna.query("insufferable")
             os.write(terminal, f"pkn import {notes}; echo status $?\n".encode())
-            assert "day.md: it was ignored" in read_until(terminal, r"Share what was kept back\? \[y/N\]")
+            assert "day.md: it was ignored" in read_until(terminal, r"Share what was held back\? \[y/N\]")
             os.write(terminal, "".join(f"{answer}\n" for answer in answers).encode())
             assert "status 0" in read_until(terminal, r"status \d")
     assert anna.query("insufferable")

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pknd.items.deleting.kept_words import ErasedWorkSaver
+from pknd.items.deleting.rescued_words import ErasedWorkSaver
 from pknd.social.trust import audiences
 from pknd.storage.store.engine.erasure import Eraser
 from pknd.storage.store.records.deleting import removal

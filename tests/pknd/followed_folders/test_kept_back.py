@@ -8,8 +8,8 @@ import pytest
 
 from pkn_protocol.control.items import PublishRequest
 from pkn_system import system
-from pknd.importing.kept_back import kept_back_rows
-from pknd.storage.store.sources import kept_back
+from pknd.importing.held_back import held_back_rows
+from pknd.storage.store.sources import held_back
 from tests.support.failing_reads import failing
 from tests.support.folders import imported, write
 from tests.support.following import following
@@ -127,7 +127,7 @@ async def test_naming_a_file_or_stating_its_audience_is_a_yes(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(("encoding", "max_read"), [("utf-16", 10), ("utf-8", 0)])
 async def test_an_audience_that_an_ignored_file_had_is_no_yes(tmp_path, monkeypatch, encoding, max_read):
-    monkeypatch.setattr(kept_back_rows, "MAX_SINGLE_FILES_READ", max_read)
+    monkeypatch.setattr(held_back_rows, "MAX_SINGLE_FILES_READ", max_read)
     text = ("---\naudience: trusted\n---\n" + BANK).encode(encoding)
     async with following(tmp_path, {**JOURNAL, "bank.own.md": text}) as garden:
         (garden.folder / ".gitignore").unlink()
@@ -138,7 +138,7 @@ async def test_an_audience_that_an_ignored_file_had_is_no_yes(tmp_path, monkeypa
 @pytest.mark.slow
 @pytest.mark.needs("birth times")
 async def test_generated_and_large_trees_wait_as_a_whole(tmp_path, monkeypatch):
-    monkeypatch.setattr(kept_back_rows, "MAX_FOLDER_ENTRIES", 4)
+    monkeypatch.setattr(held_back_rows, "MAX_FOLDER_ENTRIES", 4)
     large = {f"large/{number}.md": f"# Large {number}\n" for number in range(5)}
     files = {**JOURNAL, **large, ".pknignore": "large\n", "node_modules/a/README.md": "# Package\n"}
     async with following(tmp_path, files) as garden:
@@ -155,7 +155,7 @@ async def test_generated_and_large_trees_wait_as_a_whole(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 async def test_the_memory_is_bounded(tmp_path, monkeypatch):
-    monkeypatch.setattr(kept_back, "MAX_ROWS", 15)
+    monkeypatch.setattr(held_back, "MAX_ROWS", 15)
     ann = Inside("Ann", tmp_path)
     notes = write(tmp_path / "notes", {".gitignore": "*.log\n"})
 
@@ -167,7 +167,7 @@ async def test_the_memory_is_bounded(tmp_path, monkeypatch):
     async with ann.running():
         for number in range(12):
             await imported(ann, write(notes, {"a.log": "line\n" * (number + 1)}))
-        assert rows() == kept_back.MAX_CONTENTS_PER_PATH
+        assert rows() == held_back.MAX_CONTENTS_PER_PATH
         await imported(ann, write(notes, {f"{number}.log": str(number) for number in range(20)}))
         assert rows() == 15
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pknd.importing.kept_back import kept_back_rows
+from pknd.importing.held_back import held_back_rows
 from tests.support.folders import imported, write
 from tests.support.following import Garden, following
 from tests.support.inside import Inside
@@ -79,7 +79,7 @@ async def test_a_note_that_is_renamed_and_edited_at_once_waits(tmp_path, old, en
     before: Any = {**VAULT, **SIBLING, ".pknignore": "Journal/\n*.own.md\n", old: FLAT.encode(encoding)}
     added = {"Home/Recipes/a.md": "Today.\n" + FLAT.replace("damp", "wet"), "tea.md": "# Tea\n\n" + SOUP}
     assert await kept_after(tmp_path, before, [old], added) == {
-        "Home/Recipes/a.md": "it has most of the text of a kept-back note that vanished"
+        "Home/Recipes/a.md": "it has most of the text of a held-back note that vanished"
     }
 
 
@@ -130,7 +130,7 @@ async def test_a_folder_whose_files_are_ignored_one_by_one_is_known_too(tmp_path
 
 
 async def test_a_folder_that_is_too_large_to_list_is_known_by_some_files(tmp_path, monkeypatch):
-    monkeypatch.setattr(kept_back_rows, "MAX_FOLDER_ENTRIES", 4)
+    monkeypatch.setattr(held_back_rows, "MAX_FOLDER_ENTRIES", 4)
     days = [f"{day}.md" for day in range(9)]
     added = {f"Diary/{day}": f"Edited {day}" for day in days}
     before = {**VAULT, **{f"Journal/{day}": f"Day {day}" for day in days}}

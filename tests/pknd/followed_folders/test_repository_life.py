@@ -19,8 +19,8 @@ import pytest
 from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.control.summaries import ListFilter
 from pknd.formats.capture.syntax.conflicts import has_conflict_marks
-from pknd.importing.kept_back.kept_back_check import REASON_MESSAGES
-from pknd.storage.store.sources.kept_back import Reason
+from pknd.importing.held_back.held_back_check import REASON_MESSAGES
+from pknd.storage.store.sources.held_back import Reason
 from tests.life.common import daily_seeds
 from tests.support.folders import imported, write
 from tests.support.following import Garden

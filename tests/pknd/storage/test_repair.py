@@ -24,7 +24,7 @@ from pknd.storage.repair import RepairReport, check, repair
 from pknd.storage.store.contents.blocks import put_block, set_complete
 from pknd.storage.store.engine.backups import list_backups
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.engine.salvage import KEPT_WORDS_TABLES, MERGED_TABLES, SETUP_TABLES
+from pknd.storage.store.engine.salvage import MERGED_TABLES, RESCUE_TABLES, SETUP_TABLES
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import store_counts
@@ -269,7 +269,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
     assert {name for name in tables if "sqlite_" not in name} == made | {
         *SETUP_TABLES,
         *MERGED_TABLES,
-        *KEPT_WORDS_TABLES,
+        *RESCUE_TABLES,
     }
 
 

@@ -12,8 +12,8 @@ from pkn_protocol.reconciliation.rows import ConnectionRoot, root_of
 from pkn_protocol.reconciliation.sums import HOUR_MS, comparison_instant
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.sync.cached_root import MAX_BUFFERED_CHANGES, CachedRoot, roots_read
 from pkn_protocol.sync.facts import RowChange, RowName, RowsQuery, RowsRead
-from pkn_protocol.sync.kept_root import MAX_BUFFERED_CHANGES, KeptRoot, roots_read
 from pkn_protocol.sync.wants import PairKey
 from tests.protocol.sync.world import NOW, MemoryStore, author_id, entry_of, make_block, row_of
 from tests.support.sizes import examples
@@ -29,7 +29,7 @@ class Owner:
     def __init__(self, chance: random.Random, *, floors: bool) -> None:
         self.chance = chance
         self.store = MemoryStore()
-        self.kept = KeptRoot()
+        self.kept = CachedRoot()
         self.now = NOW
         self.number = 0
         self.floors = (

@@ -9,14 +9,14 @@ from pkn_protocol.records.ids import Cid
 from pknd.followed_folders.readers.contents import FolderContents, FolderItem
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.folder_choices import FolderChoices
-from pknd.importing.kept_back.item_limits import ATTACHMENT_LIMIT, limit_of
+from pknd.importing.held_back.item_limits import ATTACHMENT_LIMIT, limit_of
 from pknd.importing.stages.decide import FileDecision
 from pknd.importing.structure.folder_planning import get_import_root
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.audience_changes import earlier_items, is_withdrawn, redirect_notice_of
 from pknd.storage.store.settings import MOVED_WITH_FOLDER
-from pknd.storage.store.sources.kept_back import Reason, find_kept_back, hash_path
+from pknd.storage.store.sources.held_back import Reason, find_held_back, hash_path
 from pknd.storage.store.sources.source_files import sources_below
 
 _NARROWED_WITH_SUBFOLDER = "you gave its subfolder fewer readers"
@@ -73,7 +73,7 @@ class WideningCheck:
             is_inside = choice and not set(choice.folder.parents).isdisjoint(self._contents.disk_folders)
             if choice and is_inside and self._is_widening_from(choice.audience):
                 return _NARROWED_WITH_SUBFOLDER
-            rows = find_kept_back(self._db, hash_path(item.source), None)
+            rows = find_held_back(self._db, hash_path(item.source), None)
             if any(row.reason == Reason.NARROWER and self._is_widening_from(row.audience) for row in rows):
                 return "it was imported for fewer readers than its folder"
         elif not item.has_file_name and (

@@ -112,7 +112,7 @@ class ParsedContent:
     heading_lines: tuple[int, ...] = ()
     """The numbers of the lines of a document's `text` that are headings."""
     has_new_marks: bool = False
-    """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
+    """Whether the file holds something back by a mark that releases up to 0.9.0 did not know."""
     is_from_mail: bool = False
     """Whether it is a mail's page or one of its files, which the user may never have opened."""
     sender: Sender | None = None

@@ -40,4 +40,4 @@ class CompiledTemplates(FileSystemBytecodeCache):
             Path(self.directory).mkdir(exist_ok=True)
             super().dump_bytecode(bucket)
         except OSError as error:
-            log.event("web.template_not_kept", LogLevel.DEBUG, error=str(error))
+            log.event("web.template_not_cached", LogLevel.DEBUG, error=str(error))

@@ -30,7 +30,7 @@ from pknd.storage.store.sources.source_files import Fate, Source, SourceFile, so
 from pknd.storage.store.sources.uploads import namesakes_without_file
 
 _UNPROVEN = Wait(
-    Cause.KEPT_BACK,
+    Cause.HELD_BACK,
     "it may be another file than the one that was shared, and its item has more readers than a new one gets",
 )
 

@@ -19,7 +19,7 @@ def withheld_file_notes(
 ) -> list[FileNote]:
     """List notices on the files that get more readers only if the user agrees.
 
-    Also list the `unnamed_items`, which an earlier release shared and pkn would keep back now.
+    Also list the `unnamed_items`, which an earlier release shared and pkn would hold back now.
 
     Raises:
         DomainError: with `strict`, if a file's changes would go to people outside the requested audience.

@@ -22,17 +22,17 @@ from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.batches import BatchWriter, OnStored
 from pknd.importing.folder_choices import remember_choice
-from pknd.importing.job import ImportJob
-from pknd.importing.kept_back.item_limits import find_limits, remember_limit
-from pknd.importing.kept_back.kept_back_rows import (
+from pknd.importing.held_back.held_back_rows import (
     build_left_out_rows,
     folders_to_remember,
     single_files_to_remember,
 )
-from pknd.importing.kept_back.newly_private import (
+from pknd.importing.held_back.item_limits import find_limits, remember_limit
+from pknd.importing.held_back.newly_private import (
     find_earlier_drawings,
     mark_newly_private,
 )
+from pknd.importing.job import ImportJob
 from pknd.importing.matching.missing_files import find_new_mounts
 from pknd.importing.reporting.left_behind import (
     describe_old_items,
@@ -57,7 +57,7 @@ from pknd.storage.store.records.items.versions import refresh_item
 from pknd.storage.store.settings import ASKED_GUESS, UNSHOWN_KNOWN
 from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.storage.store.sources.gone_files import forget_upgrade, predates_upgrade, rebind_sources
-from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.held_back import hash_path
 from pknd.storage.store.sources.source_files import (
     Fate,
     SourceFile,
@@ -172,8 +172,8 @@ async def _store_findings(job: ImportJob, scan: ImportScan, matched: MatchedFile
         check_readers_are_agreed()
     for choice in choices:
         await store.write(partial(remember_choice, choice=choice))
-    if matched.kept_back_check.has_changes:
-        await store.write(partial(matched.kept_back_check.save, now=job.env.now()))
+    if matched.held_back_check.has_changes:
+        await store.write(partial(matched.held_back_check.save, now=job.env.now()))
     # Store the doubts first, since they may rest on the matched items that are stored next.
     if plan.doubted:
         await store.write(partial(mark_maybe_retracted, files=plan.doubted))

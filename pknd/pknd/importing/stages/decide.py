@@ -13,15 +13,15 @@ from pkn_protocol.control.work import (
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.job import ImportJob
-from pknd.importing.kept_back.doubted_files import check_doubted_files
-from pknd.importing.kept_back.guessed_notes import list_questions
-from pknd.importing.kept_back.newly_private import find_unnamed_items
-from pknd.importing.kept_back.unmarked_notes import limit_unmarked_files
-from pknd.importing.kept_back.unseen_content import (
+from pknd.importing.held_back.doubted_files import check_doubted_files
+from pknd.importing.held_back.guessed_notes import list_questions
+from pknd.importing.held_back.newly_private import find_unnamed_items
+from pknd.importing.held_back.unmarked_notes import limit_unmarked_files
+from pknd.importing.held_back.unseen_content import (
     WAITS_WITH_FILE,
     ContentCheck,
 )
+from pknd.importing.job import ImportJob
 from pknd.importing.limits import Cause, ShownBy
 from pknd.importing.matching.item_matching import keep_current_folders, match_existing_items
 from pknd.importing.reporting.left_behind import (
@@ -135,10 +135,10 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
     scan.add_consents(Cause.CREDENTIAL, content_check.list_allowed_credentials())
     scan.add_consents(Cause.UNSHOWN, content_check.list_consents())
     scan.add_limits(store.read_blocking(lambda db: list(content_check.limit_readers(db))))
-    scan.add_limits(store.read_blocking(matched.kept_back_check.check_notes).items())
+    scan.add_limits(store.read_blocking(matched.held_back_check.check_notes).items())
     scan.add_limits(links.resolve_links().items())
     scan.add_limits(content_check.hold_new_files())
-    scan.add_limits(store.read_blocking(matched.kept_back_check.check_attachments).items())
+    scan.add_limits(store.read_blocking(matched.held_back_check.check_attachments).items())
     return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted, content_check))
 
 

@@ -1,6 +1,6 @@
 """Second stage of an import: the matches that only the whole folder reveals.
 
-These are files that were renamed, swapped or deleted, folders that moved, and files that were kept back.
+These are files that were renamed, swapped or deleted, folders that moved, and files that were held back.
 """
 
 import os
@@ -14,8 +14,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_selection import SelectedFiles
+from pknd.importing.held_back.held_back_check import HeldBackCheck
 from pknd.importing.job import ImportJob
-from pknd.importing.kept_back.kept_back_check import KeptBackCheck
 from pknd.importing.matching.missing_files import find_freed_names, find_missing_paths
 from pknd.importing.matching.moved_folders import match_moved_folders
 from pknd.importing.matching.renamed_choices import carry_over_choices
@@ -48,7 +48,7 @@ class MatchedFiles:
     """The stored paths of the items that have found their file."""
     discovered_sources: Sequence[Source]
     """The matches with items that this computer had not linked to a file."""
-    kept_back_check: KeptBackCheck
+    held_back_check: HeldBackCheck
 
 
 async def match_files(job: ImportJob, read: ReadFiles) -> MatchedFiles:
@@ -66,8 +66,8 @@ def _match_files(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> Mat
     later_moves = {path: source.path for path, source in matcher.later_matches.items() if source.path != path}
     if carry_over_choices(db, scan, later_moves):
         read.scanner.apply_new_choices(db)
-    kept_back_check = KeptBackCheck(scan, job.request, selection, allows_secrets=job.allows_secrets)
-    kept_back_check.look_up_files(db, read.left_out, former_paths, later_moves)
+    held_back_check = HeldBackCheck(scan, job.request, selection, allows_secrets=job.allows_secrets)
+    held_back_check.look_up_files(db, read.left_out, former_paths, later_moves)
     claimed_items = {file.source.item for file in scan.files.values() if file.source}
     claimed_items.update(source.item for source in matcher.later_matches.values())
     if selection is not None:
@@ -83,7 +83,7 @@ def _match_files(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> Mat
         vacated_bans,
         matcher.matched_paths,
         matcher.discovered_sources,
-        kept_back_check,
+        held_back_check,
     )
 
 

@@ -21,8 +21,8 @@ from pknd.formats.capture.parsed_content import LARGE_FILE_BYTES
 from pknd.formats.hidden_content import describe_asides, hidden_content_warning
 from pknd.importing.batches import signing_order
 from pknd.importing.file_selection import ignored_files, waiting_folders
+from pknd.importing.held_back.guessed_notes import narrowing_notes
 from pknd.importing.job import ImportJob
-from pknd.importing.kept_back.guessed_notes import narrowing_notes
 from pknd.importing.pruning import Pruned, describe_gone
 from pknd.importing.reporting.account import build_import_report
 from pknd.importing.reporting.left_behind import (

@@ -56,7 +56,7 @@ class LinkResolver:
         """
         if not any(scanned.is_attachment for scanned in self._scan.files.values()):
             return
-        self._ignored_paths = {file.path for file in left_out if file.remember_as and not file.is_kept_back}
+        self._ignored_paths = {file.path for file in left_out if file.remember_as and not file.is_held_back}
         for found_file in left_out:
             self._links.record_read_error(found_file.path, found_file.cause)
         for path, href in links_in_left_out_notes(

@@ -22,9 +22,9 @@ from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.items.deleting.erasing import ErasureService
-from pknd.items.deleting.kept_drafts import private_copy_title
 from pknd.items.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.items.deleting.plans import DeletionOutcome, Erasure
+from pknd.items.deleting.rescued_drafts import private_copy_title
 from pknd.items.editing.copies import draft_copy
 from pknd.items.publishing.preconditions import WriteConflict, retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
@@ -34,8 +34,8 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
-from pknd.storage.store.records.deleting.kept_copies import KeptCopy, register_copy
-from pknd.storage.store.records.deleting.kept_records import save_words_after_move
+from pknd.storage.store.records.deleting.rescued_copies import RescuedCopy, register_copy
+from pknd.storage.store.records.deleting.rescued_records import save_words_after_move
 from pknd.storage.store.records.items.audience_changes import (
     mark_notice_checked,
     replacement_or_trashed,
@@ -93,7 +93,7 @@ class MissedNotices:
                     if error.code == ErrorCode.NO_ROOM:
                         raise
                     # The edit's text may not have arrived. The edit stays where it is.
-                    log.failure("items.edit_not_kept", error)
+                    log.failure("items.edit_not_rescued", error)
                 await store.write(partial(_finish_check, cid=notice))
             await notices_wakeup.wait()
 
@@ -106,7 +106,7 @@ class MissedNotices:
         def save_drafts(db: sqlite3.Connection) -> None:
             put_missed_drafts(db, plan.drafts)
             for copy in signed_copies:
-                details = KeptCopy(b"", copy.draft.parsed.title, moving_author, has_moved=True)
+                details = RescuedCopy(b"", copy.draft.parsed.title, moving_author, has_moved=True)
                 register_copy(db, copy.record.id, details)
             for version in plan.versions:
                 SAVED_MISSED_VERSION.of(version).put(db, b"")

@@ -17,7 +17,6 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.items.audience_changes.circle_folders import FolderMove, count_trashed_items
 from pknd.items.audience_changes.plan import AudienceChangePlan, OriginalFate
 from pknd.items.deleting.annexes import shared_remarks, signed_texts
-from pknd.items.deleting.kept_history import old_versions_and_comments
 from pknd.items.deleting.losses import all_remarks, count_losses, describe_losses
 from pknd.items.deleting.plans import (
     NOT_ERASED_WARNING,
@@ -25,6 +24,7 @@ from pknd.items.deleting.plans import (
     has_other_authors,
     plan_item_erasure,
 )
+from pknd.items.deleting.rescued_history import old_versions_and_comments
 from pknd.items.editing.copies import require_item_body
 from pknd.items.links.companion_files import companions_left_behind
 from pknd.items.publishing.attachments import plan_attachments

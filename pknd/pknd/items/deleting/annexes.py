@@ -25,14 +25,14 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
-from pknd.items.deleting.kept_history import comment_section
+from pknd.items.deleting.rescued_history import comment_section
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.remarks.signature_files import build_signature_file, export_file_name, public_name
 from pknd.items.versions.item_text import current_text, load_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.deleting.kept_records import SavedRecord
+from pknd.storage.store.records.deleting.rescued_records import SavedRecord
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
 from pknd.storage.store.records.items.audience_changes import earlier_items

@@ -1,7 +1,7 @@
 """Recovery of the user's own writing from an erased item, so that the user can keep it privately.
 
 The store backs up records just before it erases them. This module reads those backups.
-The rules are in docs/spec/pages.md, under "Kept words".
+The rules are in docs/spec/pages.md, under "Rescued words".
 """
 
 import sqlite3
@@ -41,7 +41,7 @@ from pknd.items.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_payload, read_text
-from pknd.storage.store.records.deleting.kept_records import SavedRecord
+from pknd.storage.store.records.deleting.rescued_records import SavedRecord
 from pknd.storage.store.records.deleting.retract import remark_retraction
 from pknd.storage.store.records.deleting.seen_versions import read_seen
 from pknd.storage.store.records.items.audience_changes import successor_items
@@ -237,8 +237,8 @@ class ErasedWorkFinder:
         others_lines = self._lines_by_other_authors(version)
         return value if value and others_lines is not None and value.strip() not in others_lines else None
 
-    def choose_title(self, kept_text: str) -> str | None:
-        """Choose a title for the private note that keeps the user's erased text, `kept_text`.
+    def choose_title(self, rescued_text: str) -> str | None:
+        """Choose a title for the private note that keeps the user's erased text, `rescued_text`.
 
         The title must not reveal other people's erased words. Return None if no title is safe.
         """
@@ -253,7 +253,7 @@ class ErasedWorkFinder:
         safe_titles = (*current_titles, *self._titles_before_move(), *own_titles)
         titles = (body_of(version).title for version in reversed(self._history.versions.values()))
         return next(
-            filter(None, (*safe_titles, *(title for title in titles if title in kept_text))),
+            filter(None, (*safe_titles, *(title for title in titles if title in rescued_text))),
             None,
         )
 

@@ -46,7 +46,7 @@ from pknd.storage.store.private_drafts import (
     put_private_draft,
 )
 from pknd.storage.store.records.deleting.drops import drops_of
-from pknd.storage.store.records.deleting.kept_records import SavedRecord
+from pknd.storage.store.records.deleting.rescued_records import SavedRecord
 from pknd.storage.store.records.items.audience_changes import current_item_id, replacement_of, successor_items
 from pknd.storage.store.records.items.hidden_comments import hidden_records
 from pknd.storage.store.records.items.late_versions import late_versions

@@ -8,7 +8,7 @@ from functools import partial
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
-from pknd.items.deleting.kept_history import history_drafts, old_versions_and_comments
+from pknd.items.deleting.rescued_history import history_drafts, old_versions_and_comments
 from pknd.items.editing.copies import draft_copy, load_content, replace_item_ids
 from pknd.items.editing.placing import draft_trashing
 from pknd.items.links.tables import choose_link_targets

@@ -33,10 +33,10 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
 from pknd.items.contents.fingerprints import fingerprint
 from pknd.items.deleting.annexes import annex_drafts
-from pknd.items.deleting.kept_history import history_drafts
 from pknd.items.deleting.losses import all_remarks, count_losses, protected_versions
 from pknd.items.deleting.narrowing import AttachmentNarrower
 from pknd.items.deleting.plans import DeletionOutcome, has_other_authors, has_own_trash
+from pknd.items.deleting.rescued_history import history_drafts
 from pknd.items.editing.copies import draft_restoration
 from pknd.items.editing.placing import draft_placement
 from pknd.items.publishing.attachments import AttachmentPlan, plan_attachments

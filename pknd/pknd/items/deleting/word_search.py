@@ -24,10 +24,10 @@ from pknd.items.deleting.erasing_words import (
     search_texts,
     warn_of_folder_names,
 )
-from pknd.items.deleting.kept_history import circles_of_histories
 from pknd.items.deleting.plans import DeletionOutcome, Erasure
 from pknd.items.deleting.private_parts import plan_private_erasure, read_private_parts
 from pknd.items.deleting.recent_words import RecentlyErasedWords
+from pknd.items.deleting.rescued_history import circles_of_histories
 from pknd.items.deleting.typed_text import list_draft_texts
 from pknd.items.deleting.words import WordMatcher
 from pknd.items.publishing.write_checks import UnsignedRecord

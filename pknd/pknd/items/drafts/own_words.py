@@ -1,4 +1,4 @@
-"""Saving of the user's words as a private note when a draft must be deleted (SPEC, Pages, Kept words)."""
+"""Saving of the user's words as a private note when a draft must be deleted (SPEC, Pages, Rescued words)."""
 
 import sqlite3
 from collections.abc import Callable, Sequence
@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.referrals import is_automatic
 from pknd.base import log
-from pknd.items.deleting.kept_drafts import draft_typing_copy
+from pknd.items.deleting.rescued_drafts import draft_typing_copy
 from pknd.items.deleting.retract import FROM_TRASH_FIELD
 from pknd.items.deleting.typed_text import recover_typed_text
 from pknd.items.live.page import Page, remaining_text
@@ -31,7 +31,7 @@ from pknd.storage.store.private_drafts import (
     private_draft,
     put_private_draft,
 )
-from pknd.storage.store.records.deleting.kept_copies import KeptCopy, canonical_copy, register_copy
+from pknd.storage.store.records.deleting.rescued_copies import RescuedCopy, canonical_copy, register_copy
 from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored
@@ -56,7 +56,7 @@ async def save_words_as_note(
     def finish(db: sqlite3.Connection) -> None:
         for signed_note in signed_notes:
             handle = signed_note.draft.fields.handle or b""
-            details = KeptCopy(handle, signed_note.draft.parsed.title, deleting_author, has_page_moved)
+            details = RescuedCopy(handle, signed_note.draft.parsed.title, deleting_author, has_page_moved)
             register_copy(db, signed_note.record.id, details)
         delete_draft(db)
         schedule_erasure(db)

@@ -178,7 +178,7 @@ class DraftSweeper:
         def read(db: sqlite3.Connection) -> list[AttachmentPlan]:
             stranded_files = [*find_stranded_files(db, item, self._env.keys.author).values()]
             if self._read_page(db, item).is_gone:
-                stranded_files += _find_files_of_kept_words(db, item)
+                stranded_files += _find_files_of_rescued_words(db, item)
             files = {file.item: file for file in stranded_files}
             return [
                 AttachmentPlan(
@@ -239,7 +239,7 @@ class DraftSweeper:
             await self._env.store.write(partial(stored.forget_early_file, file=file))
 
 
-def _find_files_of_kept_words(db: sqlite3.Connection, page: Cid) -> Iterator[ItemState]:
+def _find_files_of_rescued_words(db: sqlite3.Connection, page: Cid) -> Iterator[ItemState]:
     """Yield the files that were shared during live editing, and that only the user's private texts show."""
     texts = "\n".join(draft.content.text for draft in stored.private_drafts(db))
     for file in stored.early_files(db, page):

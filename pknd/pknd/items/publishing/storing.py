@@ -43,7 +43,7 @@ from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.records.items.other_writers import put_other_writers
 from pknd.storage.store.records.items.properties import property_records
 from pknd.storage.store.records.sync.past import may_become_past
-from pknd.storage.store.sources.kept_back import release_published
+from pknd.storage.store.sources.held_back import release_published
 from pknd.storage.store.sources.source_files import Source, move_source, put_sources, source_at
 from pknd.storage.store.sources.web_pages import saved_page
 

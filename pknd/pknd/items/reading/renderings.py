@@ -102,7 +102,7 @@ class RenderingCache:
             await self._env.store.write(work, quiet=True)
         except (DiskFull, StoreDamaged) as error:
             # Neither must keep the user from reading.
-            log.failure("rendering.not_kept", error)
+            log.failure("rendering.not_cached", error)
 
 
 def _source_items(

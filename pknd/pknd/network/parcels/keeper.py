@@ -30,7 +30,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.parcels import (
-    KeptParcel,
+    StoredParcel,
     add_receipt,
     all_parcels,
     find_parcel,
@@ -51,7 +51,7 @@ _LABELS_PER_REPLY = 8
 
 @dataclass(slots=True)
 class _Upload:
-    parcel: KeptParcel
+    parcel: StoredParcel
     label: bytes
     is_resumable: bool
     received_bytes: int = 0
@@ -176,7 +176,7 @@ class ParcelKeeper:
         return _split_list(entries, {parcel.name: parcel for parcel in left}, offers)
 
     def _describe(
-        self, db: sqlite3.Connection, parcels: Sequence[KeptParcel], sender: AuthorId
+        self, db: sqlite3.Connection, parcels: Sequence[StoredParcel], sender: AuthorId
     ) -> list[m.OwnParcel]:
         removed_devices = self._people.view.removed_devices
         labels = labels_of(db, sender)
@@ -227,7 +227,7 @@ class ParcelKeeper:
         await self._suspend_upload(connection)
         peer = connection.peer
         expires = self._env.now() + UNFINISHED_LIFETIME_MS
-        parcel = KeptParcel(
+        parcel = StoredParcel(
             peer.author, request.name, peer.device, request.reader, request.size, expires, is_whole=False
         )
         upload = _Upload(parcel, request.label, request.resumable)
@@ -306,7 +306,7 @@ class ParcelKeeper:
         if upload is not None and not upload.is_listed:
             await asyncio.to_thread(system.delete, self._path_of(upload.parcel))
 
-    def _end_uploads(self, parcels: Collection[KeptParcel]) -> None:
+    def _end_uploads(self, parcels: Collection[StoredParcel]) -> None:
         keys = {(parcel.sender, parcel.name) for parcel in parcels}
         for connection, upload in list(self._uploads.items()):
             if (upload.parcel.sender, upload.parcel.name) in keys:
@@ -326,17 +326,17 @@ class ParcelKeeper:
         self._notify([connection.peer.author], connection)
         return True
 
-    def _is_live(self, parcel: KeptParcel) -> bool:
+    def _is_live(self, parcel: StoredParcel) -> bool:
         # A whole parcel outlives its device's removal, since it may have the only copy of a record.
         is_abandoned = (
             not parcel.is_whole and (parcel.sender, parcel.device) in self._people.view.removed_devices
         )
         return self._env.now() < parcel.expires and not is_abandoned and self._serves(parcel.sender)
 
-    async def _drop_dead(self, parcels: Sequence[KeptParcel]) -> list[KeptParcel]:
+    async def _drop_dead(self, parcels: Sequence[StoredParcel]) -> list[StoredParcel]:
         """Delete those of the parcels that are no longer kept, or whose file is lost. Return the others."""
 
-        def find_dead() -> set[KeptParcel]:
+        def find_dead() -> set[StoredParcel]:
             return {parcel for parcel in parcels if not (self._is_live(parcel) and self._has_file(parcel))}
 
         dead = await asyncio.to_thread(find_dead) if parcels else set()
@@ -346,17 +346,17 @@ class ParcelKeeper:
             self._notify({parcel.sender for parcel in dead})
         return [parcel for parcel in parcels if parcel not in dead]
 
-    def _has_file(self, parcel: KeptParcel) -> bool:
+    def _has_file(self, parcel: StoredParcel) -> bool:
         size = self._file_size(parcel)
         return size == parcel.size if parcel.is_whole else size > 0
 
-    def _file_size(self, parcel: KeptParcel) -> int:
+    def _file_size(self, parcel: StoredParcel) -> int:
         try:
             return self._path_of(parcel).stat().st_size
         except FileNotFoundError:
             return 0
 
-    async def _delete(self, parcels: Collection[KeptParcel]) -> None:
+    async def _delete(self, parcels: Collection[StoredParcel]) -> None:
         """Delete the files first, so that a withdrawal also holds on a full disk."""
         if parcels:
             self._end_uploads(parcels)
@@ -377,14 +377,14 @@ class ParcelKeeper:
         if paths and self._folder.exists():
             system.sync_path(self._folder)
 
-    def _path_of(self, parcel: KeptParcel) -> Path:
+    def _path_of(self, parcel: StoredParcel) -> Path:
         return self._folder / sha256(parcel.sender + parcel.name).hexdigest()[:32]
 
     def _max_disk(self) -> int:
         return self._config.config.disk_limit(self._env.home)
 
 
-def _waits_for(parcel: KeptParcel, person: AuthorId) -> bool:
+def _waits_for(parcel: StoredParcel, person: AuthorId) -> bool:
     return parcel.is_whole and parcel.reader in _addresses_of(person)
 
 
@@ -394,7 +394,7 @@ def _addresses_of(person: AuthorId) -> tuple[AuthorId, AuthorId]:
 
 
 def _split_list(
-    own: Sequence[m.OwnParcel], kept: Mapping[bytes, KeptParcel], waiting: Sequence[m.WaitingParcel]
+    own: Sequence[m.OwnParcel], kept: Mapping[bytes, StoredParcel], waiting: Sequence[m.WaitingParcel]
 ) -> Iterator[m.ParcelList]:
     for entries in slice_into_batches(own, _LABELS_PER_REPLY):
         left = tuple(entry for entry in entries if kept[entry.name].is_whole)

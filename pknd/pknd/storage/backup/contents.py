@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.contents.circle_contents import read_copy_holders
 from pknd.storage.store.records.admission.removed_devices import removed_devices
-from pknd.storage.store.records.deleting.kept_records import has_kept_tables
+from pknd.storage.store.records.deleting.rescued_records import has_rescue_tables
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.settings import LOST_CONTENT
 
@@ -54,12 +54,12 @@ def list_blocks_to_save(
 
     These belong to the user's items, and to other people's items that could not be fetched again.
     """
-    kept_blocks_sql = "UNION SELECT cid FROM kept_block" if has_kept_tables(db) else ""
+    rescued_blocks_sql = "UNION SELECT cid FROM kept_block" if has_rescue_tables(db) else ""
     sizes = dict(
         db.execute(
             "SELECT cid, size FROM block WHERE cid IN"  # noqa: S608
             " (SELECT cid FROM record JOIN block_use ON block_use.record = record.rowid WHERE author = ?"
-            f" {kept_blocks_sql}) AND place <> ? AND (? OR place <> ?)",
+            f" {rescued_blocks_sql}) AND place <> ? AND (? OR place <> ?)",
             (me, IN_DATABASE, with_files, IN_USERS_FILE),
         )
     )

@@ -33,7 +33,7 @@ from pknd.storage.keys.words import RECOVERY_WORD_COUNT, seed_from_words
 from pknd.storage.store.engine.database import DATABASE_NAME, SCHEMA_VERSION, read_only_uri
 from pknd.storage.store.pause import RESTORE, Rollback, save_rollback
 from pknd.storage.store.settings import OWNER, RESTORED_AT
-from pknd.storage.store.sources.kept_back import copy_kept_back
+from pknd.storage.store.sources.held_back import copy_held_back
 from pknd.storage.store.sources.source_files import copy_retraction_marks
 
 
@@ -239,7 +239,7 @@ def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
 def _carry_over_retractions(home: Home, folder: Path, header: Header) -> None:
     """Copy the old home's lists of files that must not be published into the restored database.
 
-    These are the files that the user retracted, and those that pkn kept back from sharing. Without the lists,
+    These are the files that the user retracted, and those that pkn held back from sharing. Without the lists,
     an import would take those files for new ones.
     """
     # The old database may be missing, damaged or newer. The review warns of such files in any case.
@@ -251,7 +251,7 @@ def _carry_over_retractions(home: Home, folder: Path, header: Header) -> None:
     ):
         if OWNER.get(old_db) == header.author:
             copy_retraction_marks(old_db, new_db)
-            copy_kept_back(old_db, new_db)
+            copy_held_back(old_db, new_db)
 
 
 def _flush_folder_to_disk(folder: Path) -> None:

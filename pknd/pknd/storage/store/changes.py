@@ -70,7 +70,7 @@ class Topic(IntEnum):
     MARKS = auto()
     """A peer's device is known to have more of the user's records or keys."""
     FEEDS = auto()
-    KEPT = auto()
+    RESCUED = auto()
     """There may be work for the service that saves the user's own erased text as a private copy.
 
     Either erased text waits to be saved, or a new private item may duplicate a copy that was already saved.
@@ -163,7 +163,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
     Topic.UNINDEXED: ("INSERT ON unread_document", "UPDATE ON unread_document", "INSERT ON unread_comment"),
     Topic.UNEMBEDDED: ("INSERT ON unembedded_document", "UPDATE ON unembedded_document"),
     Topic.FILE_USES: ("INSERT ON file_use", "UPDATE ON file_use"),
-    Topic.KEPT: (
+    Topic.RESCUED: (
         "INSERT ON kept_record",
         "UPDATE ON kept_record",
         "INSERT ON late_version",

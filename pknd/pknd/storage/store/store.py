@@ -42,7 +42,7 @@ from pknd.storage.store.engine.writer import GroupWriter, Work
 from pknd.storage.store.errors import StoreDamaged, StoreReplaced, translate_error
 from pknd.storage.store.index import index
 from pknd.storage.store.pause import SharingPause
-from pknd.storage.store.records.deleting.kept_records import saved_items
+from pknd.storage.store.records.deleting.rescued_records import saved_items
 from pknd.storage.store.records.items.versions import refresh_stale_items
 from pknd.storage.store.records.sync.row_feed import RowFeed
 from pknd.storage.store.room import RoomWatch

@@ -67,7 +67,7 @@ class FoundFile:
     cause: OSError | None = None  # The failed read behind the problem.
     remember_as: ExclusionScope | None = None
     """How to remember the skipped path so that it stays unpublished. None if the path is not remembered."""
-    is_kept_back: bool = False  # It is skipped only because it was kept back before.
+    is_held_back: bool = False  # It is skipped only because it was held back before.
     is_placeholder: bool = False  # It is only in the cloud, and reading it would download it.
 
 
@@ -82,7 +82,7 @@ class KnownFiles(Protocol):
     def record_folder(self, folder: str) -> None:
         """Note that the current scan has found `folder`. Called before the folder's files are checked."""
 
-    def kept_back_reason(self, folder: str) -> str | None:
+    def held_back_reason(self, folder: str) -> str | None:
         """Return why a whole folder must wait for the user's approval, or None if it need not."""
 
     def covers(self, path: str) -> bool:
@@ -237,14 +237,14 @@ class _FolderWalker:
         if (
             depth
             and self.known_files is not None
-            and (kept_back_reason := self.known_files.kept_back_reason(folder))
+            and (held_back_reason := self.known_files.held_back_reason(folder))
         ):
             yield FoundFile(
                 parent,
                 self.root,
-                skip_reason=kept_back_reason,
+                skip_reason=held_back_reason,
                 remember_as=ExclusionScope.TREE,
-                is_kept_back=True,
+                is_held_back=True,
             )
             return
         rules = rules.for_subfolder(folder, names)

@@ -1,4 +1,4 @@
-"""The settings by which a Quarto project keeps pages back: its lists of drafts, and `_metadata.yml`."""
+"""The settings by which a Quarto project holds pages back: its lists of drafts, and `_metadata.yml`."""
 
 import os
 from functools import lru_cache

@@ -252,13 +252,13 @@ class _WaitingFile:
 
 def _list_waiting_files(folder: FollowedFolder) -> list[_WaitingFile]:
     """List the files that wait for a yes. A merge conflict or unshown data needs the user's own tick."""
-    kept_back = [
+    held_back = [
         _WaitingFile(
             file.path, file.note, is_ticked=not any(code.matches(file.note) for code in _UNTICKED_CODES)
         )
         for file in folder.kept_back
     ]
-    return kept_back + [
+    return held_back + [
         _WaitingFile(file.path, "it would go out with the marks of its merge conflict", is_ticked=False)
         for file in folder.failed
         if NoticeCode.MERGE_CONFLICT.matches(file.error)

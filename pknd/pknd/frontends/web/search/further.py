@@ -66,7 +66,7 @@ async def _show_further_results(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     params = read_search(context, request.rel_url.raw_query_string)
     wants_rows = request.query.get("part") == "rows"
-    hits = await context.search.queries.further_results.quote_kept(request.query.get("hits", ""))
+    hits = await context.search.queries.further_results.quote_cached(request.query.get("hits", ""))
     if hits is None:
         return web.Response(status=410) if wants_rows else redirect_to(params.address(all="1"))
     team = request.query.get("usual")

@@ -26,8 +26,8 @@ from pknd.storage.store.records.admission.departures import remove_unlisted_effe
 from pknd.storage.store.records.admission.former_members import former_members
 from pknd.storage.store.records.admission.ingest import IngestStatus
 from pknd.storage.store.records.admission.withheld import withhold_refused
-from pknd.storage.store.records.deleting.kept_records import has_kept_tables
 from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.deleting.rescued_records import has_rescue_tables
 from pknd.storage.store.records.sync.deliveries import DeliveryStage
 from pknd.storage.store.settings import INDEX_CHANGES
 from pknd.storage.store.sources.source_files import forget_sources
@@ -53,7 +53,7 @@ MERGED_TABLES = (
 
 These tables keep files from being imported twice, and deleted records from being stored again.
 """
-KEPT_WORDS_TABLES = ("kept_record", "kept_block", "kept_copy")
+RESCUE_TABLES = ("kept_record", "kept_block", "kept_copy")
 """Tables that keep the user's own text after other people erased it. No peer has that text any more."""
 _BATCH_SIZE = 500
 _MAX_SKIPPED_ROWS = 2**40
@@ -251,10 +251,10 @@ def _copy_rescued_own_texts(
     source: sqlite3.Connection, target: sqlite3.Connection, block_copier: _BlockCopier, result: SalvageResult
 ) -> None:
     with suppress(sqlite3.Error):
-        if not has_kept_tables(source):
+        if not has_rescue_tables(source):
             # An earlier program wrote the database.
             return
-    for table in KEPT_WORDS_TABLES:
+    for table in RESCUE_TABLES:
         _copy_table(source, target, table, result)
     for cid, block in target.execute("SELECT id, block FROM kept_record").fetchall():
         if not (isinstance(cid, bytes) and isinstance(block, bytes) and matches(Cid(cid), block)):

@@ -12,7 +12,7 @@ _IS_WHOLE = "(sender, name) NOT IN (SELECT sender, name FROM unfinished_parcel)"
 _SELECT = f"SELECT sender, name, device, reader, size, expires, {_IS_WHOLE} FROM parcel"  # noqa: S608
 
 
-class KeptParcel(NamedTuple):
+class StoredParcel(NamedTuple):
     sender: AuthorId
     name: bytes
     device: DeviceId
@@ -23,7 +23,7 @@ class KeptParcel(NamedTuple):
     is_whole: bool
 
 
-def save_parcel(db: sqlite3.Connection, parcel: KeptParcel, label: bytes) -> None:
+def save_parcel(db: sqlite3.Connection, parcel: StoredParcel, label: bytes) -> None:
     """Add a parcel, or note the progress of an unfinished one."""
     key = (parcel.sender, parcel.name)
     db.execute(
@@ -36,27 +36,27 @@ def save_parcel(db: sqlite3.Connection, parcel: KeptParcel, label: bytes) -> Non
         db.execute("INSERT OR IGNORE INTO unfinished_parcel VALUES (?, ?)", key)
 
 
-def remove_parcels(db: sqlite3.Connection, parcels: Iterable[KeptParcel]) -> None:
+def remove_parcels(db: sqlite3.Connection, parcels: Iterable[StoredParcel]) -> None:
     rows = [(parcel.sender, parcel.name) for parcel in parcels]
     db.executemany("DELETE FROM parcel WHERE sender = ? AND name = ?", rows)
 
 
-def find_parcel(db: sqlite3.Connection, sender: AuthorId, name: bytes) -> KeptParcel | None:
+def find_parcel(db: sqlite3.Connection, sender: AuthorId, name: bytes) -> StoredParcel | None:
     row = db.execute(f"{_SELECT} WHERE sender = ? AND name = ?", (sender, name)).fetchone()
-    return None if row is None else KeptParcel(*row)
+    return None if row is None else StoredParcel(*row)
 
 
-def all_parcels(db: sqlite3.Connection) -> list[KeptParcel]:
-    return list(map(KeptParcel._make, db.execute(_SELECT)))
+def all_parcels(db: sqlite3.Connection) -> list[StoredParcel]:
+    return list(map(StoredParcel._make, db.execute(_SELECT)))
 
 
-def parcels_from(db: sqlite3.Connection, sender: AuthorId) -> list[KeptParcel]:
-    return list(map(KeptParcel._make, db.execute(f"{_SELECT} WHERE sender = ? ORDER BY rowid", (sender,))))
+def parcels_from(db: sqlite3.Connection, sender: AuthorId) -> list[StoredParcel]:
+    return list(map(StoredParcel._make, db.execute(f"{_SELECT} WHERE sender = ? ORDER BY rowid", (sender,))))
 
 
 def unconfirmed_parcels(
     db: sqlite3.Connection, readers: tuple[AuthorId, AuthorId], device: DeviceId
-) -> list[KeptParcel]:
+) -> list[StoredParcel]:
     """List the parcels for both addresses of a reader that one of her devices has not confirmed."""
     rows = db.execute(
         f"{_SELECT} WHERE reader IN (?, ?) AND {_IS_WHOLE}"  # noqa: S608
@@ -65,7 +65,7 @@ def unconfirmed_parcels(
         " ORDER BY rowid",
         (*readers, device),
     )
-    return list(map(KeptParcel._make, rows))
+    return list(map(StoredParcel._make, rows))
 
 
 def labels_of(db: sqlite3.Connection, sender: AuthorId) -> dict[bytes, bytes]:
@@ -81,7 +81,7 @@ def receipts_for(db: sqlite3.Connection, sender: AuthorId) -> dict[bytes, list[t
     return receipts
 
 
-def add_receipt(db: sqlite3.Connection, parcel: KeptParcel, device: DeviceId, signature: bytes) -> None:
+def add_receipt(db: sqlite3.Connection, parcel: StoredParcel, device: DeviceId, signature: bytes) -> None:
     """Keep a receipt, unless the parcel is gone or has as many as it can have slots for its reader."""
     db.execute(
         "INSERT OR IGNORE INTO parcel_receipt SELECT sender, name, ?3, ?4 FROM parcel"

@@ -23,8 +23,8 @@ from pknd.storage.store.settings import (
     Setting,
 )
 from pknd.storage.store.sources.former_items import forget_former_item, remember_former_items
+from pknd.storage.store.sources.held_back import split_hashes
 from pknd.storage.store.sources.imports import forget_imported
-from pknd.storage.store.sources.kept_back import split_hashes
 from pknd.storage.store.sources.standalone import forget_standalone, is_standalone, mark_standalone
 
 # Size of the hashes that mark retracted files. Only hashes are stored, since path and text must be erased.

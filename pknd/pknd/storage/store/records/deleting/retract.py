@@ -15,13 +15,13 @@ from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admission.former_members import waiting_retraction
-from pknd.storage.store.records.deleting.kept_copies import forget_copy
-from pknd.storage.store.records.deleting.kept_records import (
+from pknd.storage.store.records.deleting.removal import Removal, remove_records
+from pknd.storage.store.records.deleting.rescued_copies import forget_copy
+from pknd.storage.store.records.deleting.rescued_records import (
     check_old_items_again,
     save_before_retraction,
     save_signatures,
 )
-from pknd.storage.store.records.deleting.removal import Removal, remove_records
 from pknd.storage.store.records.discussion.remarks import find_remark_versions
 from pknd.storage.store.records.items.hidden_comments import hidden_records_of_rows
 from pknd.storage.store.records.items.own_trash import IS_WITHDRAWAL, withdrawal_of

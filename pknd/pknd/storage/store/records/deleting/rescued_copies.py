@@ -15,7 +15,7 @@ from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import OWNER_SQL
 
 
-class KeptCopy(NamedTuple):
+class RescuedCopy(NamedTuple):
     """The facts about a private item that preserves the user's text from an erased page."""
 
     handle: bytes
@@ -39,7 +39,7 @@ def canonical_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | N
     return item
 
 
-def register_copy(db: sqlite3.Connection, item: Cid, copy: KeptCopy) -> None:
+def register_copy(db: sqlite3.Connection, item: Cid, copy: RescuedCopy) -> None:
     """Remember a copy, and queue it for the inbox."""
     if db.execute("INSERT OR IGNORE INTO kept_copy VALUES (?, ?, ?, ?, ?, ?)", (item, *copy)).rowcount:
         db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (item,))
@@ -55,10 +55,10 @@ def duplicate_copies(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
     return [(item, canonical) for item, canonical in pairs if canonical is not None and canonical != item]
 
 
-def kept_copy_of(db: sqlite3.Connection, item: Cid) -> KeptCopy | None:
+def rescued_copy_of(db: sqlite3.Connection, item: Cid) -> RescuedCopy | None:
     query = "SELECT handle, title, eraser, moved, withdrawn FROM kept_copy WHERE item = ?"
     row = db.execute(query, (item,)).fetchone()
-    return None if row is None else KeptCopy(*row)
+    return None if row is None else RescuedCopy(*row)
 
 
 def is_rescued(db: sqlite3.Connection, item: Cid) -> bool:
@@ -67,7 +67,7 @@ def is_rescued(db: sqlite3.Connection, item: Cid) -> bool:
     if first_version and first_version.record.extra.get(RESCUED_FIELD) is True:
         return True
     # Releases up to 0.9 wrote no field.
-    return kept_copy_of(db, item) is not None
+    return rescued_copy_of(db, item) is not None
 
 
 def forget_copy(db: sqlite3.Connection, item: Cid) -> None:

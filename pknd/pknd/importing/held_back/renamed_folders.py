@@ -1,4 +1,4 @@
-"""Recognition of a kept-back folder that has come back as new files, as it does after `git pull`.
+"""Recognition of a held-back folder that has come back as new files, as it does after `git pull`.
 
 A new folder is that folder if it holds its files at their relative paths. All functions block.
 """
@@ -13,30 +13,30 @@ from pathlib import Path
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.importing.file_hashes import hash_file
-from pknd.importing.kept_back.kept_back_rows import (
+from pknd.importing.held_back.held_back_rows import (
     folders_to_remember,
     is_content_shared,
     members_of_folders,
 )
-from pknd.importing.kept_back.vanished_folders import FolderLocator, Presence
-from pknd.storage.store.sources.kept_back import (
+from pknd.importing.held_back.vanished_folders import FolderLocator, Presence
+from pknd.storage.store.sources.held_back import (
     Extent,
-    KeptBackFile,
+    HeldBackFile,
     Reason,
-    find_kept_back,
+    find_held_back,
     hash_path,
-    remember_kept_back,
+    remember_held_back,
 )
-from pknd.storage.store.sources.kept_folders import (
+from pknd.storage.store.sources.held_back_folders import (
     FolderRole,
-    KeptFolder,
+    HeldBackFolder,
     describe_folder,
     hash_member,
     is_mass_departure,
-    list_kept_folders,
+    list_held_back_folders,
     mark_folders_gone,
     place_of_departure,
-    remember_kept_folders,
+    remember_held_back_folders,
 )
 from pknd.storage.store.sources.source_files import has_sources_below, source_at
 
@@ -48,11 +48,11 @@ _MIN_NAMES_WITHOUT_CONTENT = 3
 
 @dataclass(slots=True)
 class RenamedFolders:
-    """The new folders and files of an import that wait because of a kept-back folder."""
+    """The new folders and files of an import that wait because of a held-back folder."""
 
-    rows: dict[Path, KeptBackFile] = field(default_factory=dict)
+    rows: dict[Path, HeldBackFile] = field(default_factory=dict)
     """A row for each folder that waits whole, and for each file that moved in among published files."""
-    folders: dict[Path, KeptFolder] = field(default_factory=dict)
+    folders: dict[Path, HeldBackFolder] = field(default_factory=dict)
     """The files of each folder that waits whole."""
     gone: set[bytes] = field(default_factory=set)
     """The vanished folders that need no further search."""
@@ -61,23 +61,23 @@ class RenamedFolders:
         return bool(self.rows or self.gone)
 
     def save(self, db: sqlite3.Connection, now: int) -> None:
-        remember_kept_back(db, self.rows.values(), now)
-        remember_kept_folders(db, self.folders.values(), now)
+        remember_held_back(db, self.rows.values(), now)
+        remember_held_back_folders(db, self.folders.values(), now)
         mark_folders_gone(db, self.gone)
 
 
 @dataclass(slots=True)
 class _Match:
-    """The files of one folder on disk that lie at the relative paths of a kept-back folder's files."""
+    """The files of one folder on disk that lie at the relative paths of a held-back folder's files."""
 
     folder: Path
     files: list[Path]
     same_count: int
-    """The number of these files whose content was kept back too."""
+    """The number of these files whose content was held back too."""
 
 
 class RenamedFolderSearch:
-    """Search for kept-back folders among the files below `roots`.
+    """Search for held-back folders among the files below `roots`.
 
     `changed_files` include all files at new paths. `old_paths` has those that have brought an item along.
     """
@@ -98,7 +98,7 @@ class RenamedFolderSearch:
         self._left_out = left_out
         self._files_by_folder: dict[Path, list[Path]] = {}
         self._new_folders: set[Path] = set()
-        self._has_kept_content = cache(self._look_up_content)
+        self._has_known_content = cache(self._look_up_content)
         self._result = RenamedFolders()
 
     def run(self, due_files: Iterable[Path] | None = None) -> RenamedFolders:
@@ -107,31 +107,33 @@ class RenamedFolderSearch:
         `due_files` means that more files may still arrive, and that only these files are published now. Then
         no other folder is put in doubt yet, and the search for a vanished folder goes on later.
         """
-        kept_folders = list_kept_folders(self._db)
-        if not kept_folders:
+        held_back_folders = list_held_back_folders(self._db)
+        if not held_back_folders:
             return self._result
         self._group_files()
-        presences = {kept.place: self._locator.locate(kept) for kept in kept_folders}
+        presences = {held_back.place: self._locator.locate(held_back) for held_back in held_back_folders}
         vanished = [
-            kept for kept in kept_folders if not kept.is_gone and presences[kept.place] is Presence.MISSING
+            held_back
+            for held_back in held_back_folders
+            if not held_back.is_gone and presences[held_back.place] is Presence.MISSING
         ]
         if not self._new_folders and not vanished:
             return self._result
         files_by_member = self._index_files()
         found_places: set[bytes] = set()
-        for kept in kept_folders:
-            for match in self._find_matches(kept, presences[kept.place], files_by_member):
-                self._hold_match(match, kept)
-                if _has_current_file(match, kept):
+        for held_back in held_back_folders:
+            for match in self._find_matches(held_back, presences[held_back.place], files_by_member):
+                self._hold_match(match, held_back)
+                if _has_current_file(match, held_back):
                     # A subfolder that turns up also explains why the folders above it have vanished.
                     places = (
-                        kept.place,
-                        *(() if presences[kept.place] is Presence.PRESENT else kept.parents),
+                        held_back.place,
+                        *(() if presences[held_back.place] is Presence.PRESENT else held_back.parents),
                     )
                     found_places.update(places, map(place_of_departure, places))
-        lost = [kept for kept in vanished if kept.place not in found_places]
+        lost = [held_back for held_back in vanished if held_back.place not in found_places]
         self._result.gone = {
-            kept.place for kept in vanished if due_files is None or kept.place in found_places
+            held_back.place for held_back in vanished if due_files is None or held_back.place in found_places
         }
         if self._new_folders and self._is_any_untraceable(lost):
             self._doubt_new_folders(due_files)
@@ -172,50 +174,53 @@ class RenamedFolderSearch:
         return files_by_member
 
     def _find_matches(
-        self, kept: KeptFolder, presence: Presence, files_by_member: dict[bytes, list[tuple[Path, Path]]]
+        self,
+        held_back: HeldBackFolder,
+        presence: Presence,
+        files_by_member: dict[bytes, list[tuple[Path, Path]]],
     ) -> list[_Match]:
         is_missing = presence in (Presence.MISSING, Presence.UNREADABLE)
-        has_just_vanished = is_missing and not kept.is_gone
-        if kept.role == FolderRole.PARTIAL and (kept.is_gone or presence is Presence.ELSEWHERE):
+        has_just_vanished = is_missing and not held_back.is_gone
+        if held_back.role == FolderRole.PARTIAL and (held_back.is_gone or presence is Presence.ELSEWHERE):
             return []
         files_by_folder: dict[Path, list[Path]] = {}
-        for member in kept.members:
+        for member in held_back.members:
             for folder, file in files_by_member.get(member, ()):
                 files_by_folder.setdefault(folder, []).append(file)
         matches = []
         for folder, files in files_by_folder.items():
-            if hash_path(folder) == kept.place or not (has_just_vanished or folder in self._new_folders):
+            if hash_path(folder) == held_back.place or not (has_just_vanished or folder in self._new_folders):
                 continue
             match = self._compare_files(folder, files)
             if is_missing:
-                is_match = self._is_renamed(match, kept, has_just_vanished=has_just_vanished)
-            elif self._have_files_left(match, kept):
-                is_match = self._is_renamed(match, kept, has_just_vanished=True)
+                is_match = self._is_renamed(match, held_back, has_just_vanished=has_just_vanished)
+            elif self._have_files_left(match, held_back):
+                is_match = self._is_renamed(match, held_back, has_just_vanished=True)
             else:
-                is_match = kept.role != FolderRole.PARTIAL and _is_copy(match, kept)
+                is_match = held_back.role != FolderRole.PARTIAL and _is_copy(match, held_back)
             if is_match:
                 matches.append(match)
         # Two folders of daily notes have the same names, and the contents tell them apart.
         confirmed = [match for match in matches if match.same_count]
-        return confirmed if any(_has_current_file(match, kept) for match in confirmed) else matches
+        return confirmed if any(_has_current_file(match, held_back) for match in confirmed) else matches
 
     def _compare_files(self, folder: Path, files: Iterable[Path]) -> _Match:
         telling_files = [
-            file for file in files if file.stem.lower() not in _COMMON_STEMS or self._has_kept_content(file)
+            file for file in files if file.stem.lower() not in _COMMON_STEMS or self._has_known_content(file)
         ]
-        return _Match(folder, telling_files, sum(map(self._has_kept_content, telling_files)))
+        return _Match(folder, telling_files, sum(map(self._has_known_content, telling_files)))
 
-    def _have_files_left(self, match: _Match, kept: KeptFolder) -> bool:
+    def _have_files_left(self, match: _Match, held_back: HeldBackFolder) -> bool:
         """Tell whether a folder is still there, but has lost the matching files since the last look."""
-        old_folder = self._locator.paths.get(kept.place)
-        if old_folder is None or not _has_current_file(match, kept):
+        old_folder = self._locator.paths.get(held_back.place)
+        if old_folder is None or not _has_current_file(match, held_back):
             return False
         old_paths = (old_folder / file.relative_to(match.folder) for file in match.files)
-        return is_mass_departure(sum(not os.path.lexists(path) for path in old_paths), kept)
+        return is_mass_departure(sum(not os.path.lexists(path) for path in old_paths), held_back)
 
-    def _is_renamed(self, match: _Match, kept: KeptFolder, *, has_just_vanished: bool) -> bool:
+    def _is_renamed(self, match: _Match, held_back: HeldBackFolder, *, has_just_vanished: bool) -> bool:
         # A pull may have added many files, and an older commit may have few.
-        smaller_size = min(kept.current_count, len(self._files_by_folder[match.folder]))
+        smaller_size = min(held_back.current_count, len(self._files_by_folder[match.folder]))
         if 2 * len(match.files) < smaller_size:
             return False
         return has_just_vanished or match.same_count > 0 or len(match.files) >= _MIN_NAMES_WITHOUT_CONTENT
@@ -224,38 +229,39 @@ class RenamedFolderSearch:
         hashes = hash_file(file)
         if hashes is None or not hashes.content or is_content_shared(self._db, hashes.content):
             return False
-        rows = [row for row in find_kept_back(self._db, b"", None, hashes.content) if row.holds_place]
+        rows = [row for row in find_held_back(self._db, b"", None, hashes.content) if row.holds_place]
         if any(row.reason == Reason.TEMPLATE for row in rows):
             return False
         return any(row.place != hashes.path_hash and not hashes.is_older_than(row) for row in rows)
 
-    def _hold_match(self, match: _Match, kept: KeptFolder) -> None:
-        was_mixed = kept.role == FolderRole.PARTIAL and self._count_published_files(match.folder) > 0
+    def _hold_match(self, match: _Match, held_back: HeldBackFolder) -> None:
+        was_mixed = held_back.role == FolderRole.PARTIAL and self._count_published_files(match.folder) > 0
         if match.folder in self._new_folders and not was_mixed:
             self._hold_folder(match.folder, Reason.RENAMED)
             return
         for file in match.files:
             if (hashes := hash_file(file)) is not None:
-                self._result.rows[file] = hashes.to_kept_back_row(Reason.IGNORED)
+                self._result.rows[file] = hashes.to_held_back_row(Reason.IGNORED)
 
     def _hold_folder(self, folder: Path, reason: Reason) -> None:
         hashes = hash_file(folder)
-        if hashes is None or folder in self._result.rows or find_kept_back(self._db, hashes.path_hash, None):
+        if hashes is None or folder in self._result.rows or find_held_back(self._db, hashes.path_hash, None):
             return
-        self._result.rows[folder] = hashes.to_kept_back_row(reason, extent=Extent.FOLDER)
+        self._result.rows[folder] = hashes.to_held_back_row(reason, extent=Extent.FOLDER)
         self._result.folders[folder] = describe_folder(folder, FolderRole.TOP, self._files_by_folder[folder])
 
-    def _is_any_untraceable(self, lost: Iterable[KeptFolder]) -> bool:
+    def _is_any_untraceable(self, lost: Iterable[HeldBackFolder]) -> bool:
         """Tell whether a vanished folder puts the new folders in doubt, since it is not left out either."""
-        tops = [kept for kept in lost if kept.role == FolderRole.TOP]
+        tops = [held_back for held_back in lost if held_back.role == FolderRole.TOP]
         if not tops:
             return False
         left_out_members = [set(folder.members) for folder in self._describe_left_out_folders()]
         return any(
-            not any(_has_most(members, kept.current_members) for members in left_out_members) for kept in tops
+            not any(_has_most(members, held_back.current_members) for members in left_out_members)
+            for held_back in tops
         )
 
-    def _describe_left_out_folders(self) -> Iterator[KeptFolder]:
+    def _describe_left_out_folders(self) -> Iterator[HeldBackFolder]:
         for found in self._left_out:
             if found.skip_reason is not None and found.remember_as is not ExclusionScope.FILE:
                 # Hidden folders and the trash are looked into too.
@@ -272,16 +278,16 @@ class RenamedFolderSearch:
                 self._hold_folder(folder, Reason.DOUBTED)
 
 
-def _has_current_file(match: _Match, kept: KeptFolder) -> bool:
+def _has_current_file(match: _Match, held_back: HeldBackFolder) -> bool:
     """Tell whether a match explains a vanishing. It does not if its files left the folder long before."""
     members = describe_folder(match.folder, FolderRole.TOP, match.files).members
-    return not set(kept.current_members).isdisjoint(members)
+    return not set(held_back.current_members).isdisjoint(members)
 
 
-def _is_copy(match: _Match, kept: KeptFolder) -> bool:
+def _is_copy(match: _Match, held_back: HeldBackFolder) -> bool:
     """Tell whether a folder has most files of a folder that still exists, and at least half are unchanged."""
-    return 2 * len(match.files) > len(kept.members) and 2 * match.same_count >= len(match.files)
+    return 2 * len(match.files) > len(held_back.members) and 2 * match.same_count >= len(match.files)
 
 
-def _has_most(members: set[bytes], kept_members: Collection[bytes]) -> bool:
-    return 2 * len(members.intersection(kept_members)) >= min(len(members), len(kept_members))
+def _has_most(members: set[bytes], old_members: Collection[bytes]) -> bool:
+    return 2 * len(members.intersection(old_members)) >= min(len(members), len(old_members))

@@ -1,7 +1,7 @@
 """Temporary copies of the records that an erasure deletes, so that the user's own text can be saved.
 
 The transaction that deletes the records cannot read or sign texts. So that transaction copies the records and
-keeps their content blocks, and the user's text is saved later. See SPEC, Pages, Kept words.
+keeps their content blocks, and the user's text is saved later. See SPEC, Pages, Rescued words.
 """
 
 import json
@@ -268,7 +268,7 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
         )
 
 
-def has_kept_tables(db: sqlite3.Connection) -> bool:
+def has_rescue_tables(db: sqlite3.Connection) -> bool:
     """Tell whether a database has table `kept_record`. Backups and repairs also read older databases."""
     return db.execute("SELECT 1 FROM pragma_table_info('kept_record')").fetchone() is not None
 

@@ -23,7 +23,7 @@ from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.settings import SHARED_FINDINGS, UNSHOWN_KNOWN
 from pknd.storage.store.sources.folders import followed_folders
-from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.held_back import hash_path
 
 WAITS_WITH_FILE = Wait(Cause.NOTES, "only a file that waits for your yes shows it")
 

@@ -20,7 +20,7 @@ MAX_BUFFERED_CHANGES = 10_000
 """Limit on the row changes that are buffered during a read. With more changes, all rows are read again."""
 
 
-class KeptRoot:
+class CachedRoot:
     """The cached root hash of a connection. The cache is empty until the first `read`.
 
     Row changes must be passed to `change` in the order of their version numbers.

@@ -1,4 +1,4 @@
-"""Table of the kept-back files and folders, which pkn does not publish until the user confirms them.
+"""Table of the held-back files and folders, which pkn does not publish until the user confirms them.
 
 The table has only hashes, and no paths or texts.
 """
@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pknd.storage.store.rows import select_in
-from pknd.storage.store.sources.kept_texts import forget_kept_texts
+from pknd.storage.store.sources.held_back_texts import forget_held_back_texts
 
 MAX_ROWS = 300_000
 """Limit on the rows of table `kept_back`.
@@ -28,20 +28,20 @@ HASH_BYTES = 12
 
 
 class Reason(StrEnum):
-    """The reason why a file was kept back."""
+    """The reason why a file was held back."""
 
     IGNORED = "ignored"
     SECRET = "secret"  # noqa: S105
     TEMPLATE = "template"  # An ignored file whose copies are meant to be filled in.
     NARROWER = "narrower"  # It is published for fewer readers than the files around it.
     TWIN = "twin"  # It had the content, identity or path of such a file.
-    RENAMED = "renamed"  # It is or lies in a folder that has the files of a kept-back folder.
-    DOUBTED = "doubted"  # It is or lies in a folder that appeared when a kept-back folder vanished.
-    SIMILAR = "similar"  # It has most of the text of a kept-back note that vanished.
+    RENAMED = "renamed"  # It is or lies in a folder that has the files of a held-back folder.
+    DOUBTED = "doubted"  # It is or lies in a folder that appeared when a held-back folder vanished.
+    SIMILAR = "similar"  # It has most of the text of a held-back note that vanished.
 
 
 class Extent(StrEnum):
-    """The kind of thing that was kept back from publishing.
+    """The kind of thing that was held back from publishing.
 
     It is a single file, a folder whose files have rows of their own, or a folder without rows for its files.
     """
@@ -51,8 +51,8 @@ class Extent(StrEnum):
     TREE = "tree"  # It is remembered as a whole.
 
 
-class KeptBackFile(NamedTuple):
-    """A row for a file or folder that was kept back from publishing.
+class HeldBackFile(NamedTuple):
+    """A row for a file or folder that was held back from publishing.
 
     A file has one row for each content that it has had. In the comments below, a "yes" is the user's
     confirmation that the file may get more readers.
@@ -72,7 +72,7 @@ class KeptBackFile(NamedTuple):
     written: int  # When the file got this content, in ns.
 
 
-_COLUMNS = ", ".join(KeptBackFile._fields)
+_COLUMNS = ", ".join(HeldBackFile._fields)
 
 
 def hash_path(path: Path | str) -> bytes:
@@ -83,13 +83,13 @@ def split_hashes(hashes: bytes, size: int = HASH_BYTES) -> tuple[bytes, ...]:
     return tuple(hashes[start : start + size] for start in range(0, len(hashes), size))
 
 
-def has_kept_back_files(db: sqlite3.Connection) -> bool:
+def has_held_back_files(db: sqlite3.Connection) -> bool:
     return db.execute("SELECT 1 FROM kept_back LIMIT 1").fetchone() is not None
 
 
-def find_kept_back(
+def find_held_back(
     db: sqlite3.Connection, path_hash: bytes, identity: bytes | None, *contents: bytes
-) -> list[KeptBackFile]:
+) -> list[HeldBackFile]:
     """List the rows that match a file by its path, by its `identity` (inode), or by one of its `contents`."""
     matches = _select_rows(db, "place = ? AND holds_place", path_hash) + _select_rows(
         db, "identity = ?", identity
@@ -99,7 +99,7 @@ def find_kept_back(
     return matches
 
 
-def kept_back_trees(db: sqlite3.Connection) -> list[KeptBackFile]:
+def held_back_trees(db: sqlite3.Connection) -> list[HeldBackFile]:
     return _select_rows(db, "extent = 'tree'")
 
 
@@ -107,8 +107,8 @@ def known_file_states(db: sqlite3.Connection, path_hashes: Sequence[bytes]) -> s
     return {state for (state,) in select_in(db, "SELECT state FROM kept_back WHERE place IN", path_hashes)}
 
 
-def remember_kept_back(db: sqlite3.Connection, rows: Collection[KeptBackFile], now: int) -> None:
-    """Store rows of kept-back files, and delete the oldest beyond the limits."""
+def remember_held_back(db: sqlite3.Connection, rows: Collection[HeldBackFile], now: int) -> None:
+    """Store rows of held-back files, and delete the oldest beyond the limits."""
     if not rows:
         return
     known_paths = select_in(
@@ -118,7 +118,7 @@ def remember_kept_back(db: sqlite3.Connection, rows: Collection[KeptBackFile], n
     # A renamed file keeps its identity, so the rows of its old path lose it.
     db.executemany(
         "UPDATE kept_back SET identity = NULL, state = NULL WHERE identity = ? AND place <> ?",
-        [(row.identity, row.place) for row in rows] if has_kept_back_files(db) else [],
+        [(row.identity, row.place) for row in rows] if has_held_back_files(db) else [],
     )
     db.executemany(
         f"INSERT INTO kept_back ({_COLUMNS}, seen) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"  # noqa: S608
@@ -142,17 +142,17 @@ def remember_kept_back(db: sqlite3.Connection, rows: Collection[KeptBackFile], n
         )
 
 
-def release_kept_back(
+def release_held_back(
     db: sqlite3.Connection,
     path_hash: bytes,
     audience: str,
     identity: bytes | None = None,
     contents: Iterable[bytes] = (),
 ) -> None:
-    """Stop keeping back the file or folder at a path, now that it may be published to `audience`.
+    """Stop holding back the file or folder at a path, now that it may be published to `audience`.
 
     `contents` are the hashes of the contents that the user has confirmed. The file's other contents are still
-    remembered as kept back, since a checkout may bring them back.
+    remembered as held back, since a checkout may bring them back.
 
     If `identity` (the hash of the file's inode) is given, a different file that had this path earlier is
     still remembered too.
@@ -163,7 +163,7 @@ def release_kept_back(
     db.execute(f"UPDATE kept_back SET identity = NULL WHERE {is_this_file} AND NOT ({still_applies})", values)  # noqa: S608
     db.execute("UPDATE kept_back SET state = NULL, holds_place = 0 WHERE place = ?", (path_hash,))
     db.execute("DELETE FROM kept_back WHERE place = ? AND content = x'' AND identity IS NULL", (path_hash,))
-    forget_kept_texts(db, [path_hash])
+    forget_held_back_texts(db, [path_hash])
     for content in contents:
         db.execute(
             "DELETE FROM kept_back WHERE content = ? AND content <> x'' AND NOT holds_place", (content,)
@@ -171,24 +171,24 @@ def release_kept_back(
 
 
 def release_published(db: sqlite3.Connection, files: Iterable[tuple[Path, bytes, str]]) -> None:
-    """Stop keeping back the files that are being published, given as (path, digest, audience).
+    """Stop holding back the files that are being published, given as (path, digest, audience).
 
     Call this before `put_sources`.
 
-    A file stays kept back if its digest is the same as at its last publication. The new version was then made
+    A file stays held back if its digest is the same as at its last publication. The new version was then made
     without reading the file, and so confirms nothing.
     """
-    for path, digest, audience in files if has_kept_back_files(db) else ():
+    for path, digest, audience in files if has_held_back_files(db) else ():
         path_hash = hash_path(path)
         if db.execute("SELECT 1 FROM kept_back WHERE place = ?", (path_hash,)).fetchone() is None:
             continue
         same_digest_query = "SELECT 1 FROM source WHERE path = ? AND gone = 0 AND digest = ?"
         if db.execute(same_digest_query, (os.fsencode(path), digest)).fetchone() is None:
-            release_kept_back(db, path_hash, audience)
+            release_held_back(db, path_hash, audience)
 
 
-def copy_kept_back(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Copy the tables of kept-back files, folders and texts to another database, as far as both have them."""
+def copy_held_back(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
+    """Copy the tables of held-back files, folders and texts to another database, as far as both have them."""
     query = "SELECT count(*) FROM pragma_table_info(?)"
     for table in ("kept_back", "kept_folder", "kept_text"):
         column_count = source.execute(query, (table,)).fetchone()[0]
@@ -199,8 +199,8 @@ def copy_kept_back(source: sqlite3.Connection, target: sqlite3.Connection) -> No
             )
 
 
-def _select_rows(db: sqlite3.Connection, where: str, *values: bytes | None) -> list[KeptBackFile]:
+def _select_rows(db: sqlite3.Connection, where: str, *values: bytes | None) -> list[HeldBackFile]:
     return [
-        KeptBackFile(*row)
+        HeldBackFile(*row)
         for row in db.execute(f"SELECT {_COLUMNS} FROM kept_back WHERE {where}", values)  # noqa: S608
     ]

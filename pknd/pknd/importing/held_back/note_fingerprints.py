@@ -1,4 +1,4 @@
-"""Fingerprints of kept-back notes: keyed hashes of some of their phrases. All functions block."""
+"""Fingerprints of held-back notes: keyed hashes of some of their phrases. All functions block."""
 
 import heapq
 import re
@@ -12,8 +12,8 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.text.encodings import decode_text
 from pknd.importing.file_hashes import read_file_head
 from pknd.items.contents.fingerprints import phrases
-from pknd.storage.store.sources.kept_back import KeptBackFile, Reason, hash_path
-from pknd.storage.store.sources.kept_texts import KeptText, choose_hash_key
+from pknd.storage.store.sources.held_back import HeldBackFile, Reason, hash_path
+from pknd.storage.store.sources.held_back_texts import HeldBackText, choose_hash_key
 
 MIN_COMMON_PHRASES = 2
 """The fewest phrases that identify a note. One short hash may match by chance."""
@@ -30,8 +30,10 @@ def is_note(name: str) -> bool:
     return name.lower().endswith(NOTE_SUFFIXES)
 
 
-def fingerprint_notes(db: sqlite3.Connection, files: Iterable[tuple[Path, KeptBackFile]]) -> list[KeptText]:
-    """Build fingerprints for the notes among kept-back files, each of which is given with its row."""
+def fingerprint_notes(
+    db: sqlite3.Connection, files: Iterable[tuple[Path, HeldBackFile]]
+) -> list[HeldBackText]:
+    """Build fingerprints for the notes among held-back files, each of which is given with its row."""
     key = choose_hash_key(db)
     texts = []
     for path, row in files:
@@ -44,11 +46,11 @@ def fingerprint_notes(db: sqlite3.Connection, files: Iterable[tuple[Path, KeptBa
         if len(sample) >= MIN_COMMON_PHRASES:
             parents = b"".join(map(hash_path, reversed(path.parents)))
             packed = struct.pack(f">{len(sample)}I", *sample)
-            texts.append(KeptText(row.place, parents, row.audience, key, packed))
+            texts.append(HeldBackText(row.place, parents, row.audience, key, packed))
     return texts
 
 
-def sampled_hashes(text: KeptText) -> set[int]:
+def sampled_hashes(text: HeldBackText) -> set[int]:
     return {phrase_hash for (phrase_hash,) in struct.iter_unpack(">I", text.sample)}
 
 

@@ -1,6 +1,6 @@
-"""Table of the files in kept-back folders, by which such a folder is recognised under another name.
+"""Table of the files in held-back folders, by which such a folder is recognised under another name.
 
-Like the table of kept-back files, it has only hashes.
+Like the table of held-back files, it has only hashes.
 """
 
 import sqlite3
@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 from unicodedata import normalize
 
-from pknd.storage.store.sources.kept_back import hash_path, split_hashes
+from pknd.storage.store.sources.held_back import hash_path, split_hashes
 
 MAX_FOLDERS = 20_000
 """Limit on the rows of table `kept_folder`. Vanished folders are deleted first, and then the oldest."""
@@ -20,15 +20,15 @@ MAX_MEMBERS = 10_000
 
 
 class FolderRole(StrEnum):
-    """How a folder is kept back."""
+    """How a folder is held back."""
 
     TOP = "top"  # As a whole. If it vanishes without a trace, the new folders are in doubt.
     INNER = "inner"  # As a whole, but it is hidden, may be generated, or lies in another such folder.
-    PARTIAL = "partial"  # Only its members are kept back, each by a rule of its own.
+    PARTIAL = "partial"  # Only its members are held back, each by a rule of its own.
 
 
-class KeptFolder(NamedTuple):
-    """A folder with kept-back files."""
+class HeldBackFolder(NamedTuple):
+    """A folder with held-back files."""
 
     place: bytes
     """The hash of the path."""
@@ -47,7 +47,7 @@ class KeptFolder(NamedTuple):
         return self.members[: self.current_count]
 
 
-_COLUMNS = ", ".join(KeptFolder._fields)
+_COLUMNS = ", ".join(HeldBackFolder._fields)
 
 
 def hash_member(relative_path: str) -> bytes:
@@ -55,13 +55,13 @@ def hash_member(relative_path: str) -> bytes:
     return hash_path(normalize("NFC", relative_path).casefold())
 
 
-def describe_folder(folder: Path, role: FolderRole, files: Iterable[Path]) -> KeptFolder:
+def describe_folder(folder: Path, role: FolderRole, files: Iterable[Path]) -> HeldBackFolder:
     """Build the row for a folder that has `files`, at any depth."""
     parents = tuple(map(hash_path, reversed(folder.parents)))
     depth = len(folder.parts)
     members = tuple(hash_member("/".join(file.parts[depth:])) for file in islice(files, MAX_MEMBERS))
     members = tuple(dict.fromkeys(members))
-    return KeptFolder(hash_path(folder), parents, role, members, len(members))
+    return HeldBackFolder(hash_path(folder), parents, role, members, len(members))
 
 
 def place_of_departure(place: bytes) -> bytes:
@@ -69,24 +69,24 @@ def place_of_departure(place: bytes) -> bytes:
     return hash_path(place.hex())
 
 
-def is_mass_departure(file_count: int, folder: KeptFolder) -> bool:
+def is_mass_departure(file_count: int, folder: HeldBackFolder) -> bool:
     """Tell whether so many files have left a folder that they may have taken its place elsewhere."""
     return file_count > 1 or (file_count == 1 and folder.current_count <= 2)
 
 
-def list_kept_folders(db: sqlite3.Connection) -> list[KeptFolder]:
+def list_held_back_folders(db: sqlite3.Connection) -> list[HeldBackFolder]:
     return _select_folders(db, "1")
 
 
-def list_expected_folders(db: sqlite3.Connection) -> list[KeptFolder]:
+def list_expected_folders(db: sqlite3.Connection) -> list[HeldBackFolder]:
     """List the folders that were there at the last look, without their members."""
     rows = db.execute("SELECT place, parents, role FROM kept_folder WHERE NOT is_gone")
-    return [KeptFolder(place, split_hashes(parents), role, (), 0) for place, parents, role in rows]
+    return [HeldBackFolder(place, split_hashes(parents), role, (), 0) for place, parents, role in rows]
 
 
-def merge_kept_folders(
-    db: sqlite3.Connection, folders: Iterable[KeptFolder], *, are_complete: bool = True
-) -> list[KeptFolder]:
+def merge_held_back_folders(
+    db: sqlite3.Connection, folders: Iterable[HeldBackFolder], *, are_complete: bool = True
+) -> list[HeldBackFolder]:
     """Add the stored members to folders that exist. Omit the folders whose rows say all this already.
 
     If `are_complete` is false, the folders have only some of their current files.
@@ -101,8 +101,8 @@ def merge_kept_folders(
         if not are_complete and not stored.is_gone:
             current.update(dict.fromkeys(stored.current_members))
         elif not stored.is_gone:
-            merged += merge_kept_folders(db, _describe_departure(stored, current), are_complete=False)
-        # A folder stays kept back as a whole when its rule gives way to rules for single files.
+            merged += merge_held_back_folders(db, _describe_departure(stored, current), are_complete=False)
+        # A folder stays held back as a whole when its rule gives way to rules for single files.
         role = stored.role if folder.role == FolderRole.PARTIAL else folder.role
         if not are_complete and not stored.is_gone and stored.role == FolderRole.TOP:
             role = stored.role
@@ -112,8 +112,8 @@ def merge_kept_folders(
     return merged
 
 
-def remember_kept_folders(
-    db: sqlite3.Connection, folders: Collection[KeptFolder], now: int, *, are_complete: bool = True
+def remember_held_back_folders(
+    db: sqlite3.Connection, folders: Collection[HeldBackFolder], now: int, *, are_complete: bool = True
 ) -> None:
     """Store folders that exist, and delete rows beyond the limit."""
     if not folders:
@@ -122,7 +122,7 @@ def remember_kept_folders(
         f"REPLACE INTO kept_folder ({_COLUMNS}, seen) VALUES (?, ?, ?, ?, ?, 0, ?)",  # noqa: S608
         [
             (row.place, b"".join(row.parents), row.role, b"".join(row.members), row.current_count, now)
-            for row in merge_kept_folders(db, folders, are_complete=are_complete)
+            for row in merge_held_back_folders(db, folders, are_complete=are_complete)
         ],
     )
     db.execute(
@@ -136,11 +136,11 @@ def mark_folders_gone(db: sqlite3.Connection, places: Iterable[bytes]) -> None:
     db.executemany("UPDATE kept_folder SET is_gone = 1 WHERE place = ?", [(place,) for place in places])
 
 
-def forget_kept_folder(db: sqlite3.Connection, place: bytes) -> None:
+def forget_held_back_folder(db: sqlite3.Connection, place: bytes) -> None:
     db.execute("DELETE FROM kept_folder WHERE place = ?", (place,))
 
 
-def _describe_departure(stored: KeptFolder, current: Container[bytes]) -> list[KeptFolder]:
+def _describe_departure(stored: HeldBackFolder, current: Container[bytes]) -> list[HeldBackFolder]:
     """Describe the files that have left a folder as a folder of their own, which has vanished.
 
     Git leaves a renamed folder in place if one of its files is not committed.
@@ -151,12 +151,14 @@ def _describe_departure(stored: KeptFolder, current: Container[bytes]) -> list[K
     role = stored.role
     if role == FolderRole.TOP and 2 * len(departed) <= stored.current_count:
         role = FolderRole.INNER
-    return [KeptFolder(place_of_departure(stored.place), stored.parents, role, departed, len(departed))]
+    return [HeldBackFolder(place_of_departure(stored.place), stored.parents, role, departed, len(departed))]
 
 
-def _select_folders(db: sqlite3.Connection, where: str, *values: bytes) -> list[KeptFolder]:
+def _select_folders(db: sqlite3.Connection, where: str, *values: bytes) -> list[HeldBackFolder]:
     rows = db.execute(f"SELECT {_COLUMNS} FROM kept_folder WHERE {where}", values)  # noqa: S608
     return [
-        KeptFolder(place, split_hashes(parents), role, split_hashes(members), current_count, bool(is_gone))
+        HeldBackFolder(
+            place, split_hashes(parents), role, split_hashes(members), current_count, bool(is_gone)
+        )
         for place, parents, role, members, current_count, is_gone in rows
     ]

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import Cid
-from pknd.importing.kept_back.unseen_content import is_unextracted
+from pknd.importing.held_back.unseen_content import is_unextracted
 from pknd.importing.scan import ImportScan, ScannedFile
 from pknd.items.contents.findings import Concern, describe_findings
 from pknd.items.sources.planning import AudienceRules
@@ -64,7 +64,7 @@ def _stated_limit(rules: AudienceRules) -> ItemLimit | None:
     stated = rules.stated_in_file
     if stated is None or stated == PUBLIC:
         return None
-    return ItemLimit(stated, f"it was kept back at its import: {rules.reason or f'its text says {stated}'}")
+    return ItemLimit(stated, f"it was held back at its import: {rules.reason or f'its text says {stated}'}")
 
 
 def _upload_limit(file: ScannedFile, is_shown: bool) -> ItemLimit:

@@ -28,7 +28,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.settings import ASKED_GUESS
 from pknd.storage.store.sources.folders import followed_folders
-from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.held_back import hash_path
 from pknd.storage.store.sources.source_files import Source
 
 

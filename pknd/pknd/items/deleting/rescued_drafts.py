@@ -31,7 +31,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 
 _TITLE_WORDS = 6
-_KEPT_COPY_TITLE_SUFFIX = " (kept)"
+_RESCUED_COPY_TITLE_SUFFIX = " (kept)"
 """Title suffix of each private copy, so that links to the original title do not resolve to the copy."""
 
 
@@ -135,7 +135,7 @@ def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersi
 
 
 def _title_from_words(passages: Iterable[str]) -> str | None:
-    """Name kept words by their beginning, since the title of their page is erased with it."""
+    """Name rescued words by their beginning, since the title of their page is erased with it."""
     words = re.sub(r"(?m)^[#>*+\s-]+", "", "\n".join(passages)).split()
     ending = "…" if words[_TITLE_WORDS:] else ""
     return f"Your words “{' '.join(words[:_TITLE_WORDS])}{ending}”" if words else None
@@ -145,9 +145,9 @@ def private_copy_title(title: str | None, item: Cid) -> str:
     return (
         truncate_utf8(
             title or f"Your words from erased item {cid_text(item)[-6:]}",
-            TITLE_BYTES - len(_KEPT_COPY_TITLE_SUFFIX),
+            TITLE_BYTES - len(_RESCUED_COPY_TITLE_SUFFIX),
         )
-        + _KEPT_COPY_TITLE_SUFFIX
+        + _RESCUED_COPY_TITLE_SUFFIX
     )
 
 

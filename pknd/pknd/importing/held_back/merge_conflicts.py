@@ -25,7 +25,7 @@ CONFLICT_IN_CODE_NOTICE = Notice(
     "its code has new marks of a merge conflict; resolve that, or say yes if it only quotes them",
     code=NoticeCode.MERGE_CONFLICT,
 )
-"""The reason for a file whose marks may be meant. Such a file is listed among the kept-back ones."""
+"""The reason for a file whose marks may be meant. Such a file is listed among the held-back ones."""
 
 
 def find_merge_conflict(

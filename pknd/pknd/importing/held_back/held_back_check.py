@@ -1,6 +1,6 @@
-"""Check for kept-back files, which are shared only with the user's consent (docs/following.md).
+"""Check for held-back files, which are shared only with the user's consent (docs/following.md).
 
-A file is kept back if it matches a file that was ignored before, held a secret, or had fewer readers. A
+A file is held back if it matches a file that was ignored before, held a secret, or had fewer readers. A
 database table remembers those earlier files.
 """
 
@@ -14,40 +14,44 @@ from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.importing.file_hashes import FileHashes, hash_file
 from pknd.importing.file_selection import SelectedFiles
-from pknd.importing.kept_back.kept_back_matches import (
+from pknd.importing.held_back.held_back_matches import (
     REASONS_FROM_EXISTING_ITEMS,
     build_lasting_row,
-    find_kept_back_rows,
+    find_held_back_rows,
     has_template_text,
     without_short_templates,
 )
-from pknd.importing.kept_back.kept_back_rows import MAX_FOLDER_ENTRIES
-from pknd.importing.kept_back.note_fingerprints import fingerprint_notes
-from pknd.importing.kept_back.renamed_folders import RenamedFolders, RenamedFolderSearch
-from pknd.importing.kept_back.renamed_notes import find_renamed_notes
-from pknd.importing.kept_back.templates import TemplateFinder
+from pknd.importing.held_back.held_back_rows import MAX_FOLDER_ENTRIES
+from pknd.importing.held_back.note_fingerprints import fingerprint_notes
+from pknd.importing.held_back.renamed_folders import RenamedFolders, RenamedFolderSearch
+from pknd.importing.held_back.renamed_notes import find_renamed_notes
+from pknd.importing.held_back.templates import TemplateFinder
 from pknd.importing.limits import Cause, Wait
 from pknd.importing.scan import ImportScan, ScannedFile
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.gone_files import gone_from
-from pknd.storage.store.sources.kept_back import (
+from pknd.storage.store.sources.held_back import (
     Extent,
-    KeptBackFile,
+    HeldBackFile,
     Reason,
-    find_kept_back,
-    has_kept_back_files,
+    find_held_back,
+    has_held_back_files,
     hash_path,
-    release_kept_back,
-    remember_kept_back,
+    release_held_back,
+    remember_held_back,
 )
-from pknd.storage.store.sources.kept_folders import (
+from pknd.storage.store.sources.held_back_folders import (
     FolderRole,
     describe_folder,
-    forget_kept_folder,
-    remember_kept_folders,
+    forget_held_back_folder,
+    remember_held_back_folders,
 )
-from pknd.storage.store.sources.kept_texts import KeptText, forget_kept_texts, remember_kept_texts
+from pknd.storage.store.sources.held_back_texts import (
+    HeldBackText,
+    forget_held_back_texts,
+    remember_held_back_texts,
+)
 from pknd.storage.store.sources.source_files import (
     Source,
     audience_of_source,
@@ -62,27 +66,27 @@ REASON_MESSAGES: dict[str, str] = {
     Reason.SECRET: "it was left out before for a key or password",
     Reason.NARROWER: _COPY_OF_NARROWER_NOTE_MESSAGE,
     Reason.TWIN: _COPY_OF_NARROWER_NOTE_MESSAGE,
-    Reason.RENAMED: "its folder has the files of a folder that was kept back",
-    Reason.DOUBTED: "its folder appeared when a kept-back folder vanished, and may be that folder",
-    Reason.SIMILAR: "it has most of the text of a kept-back note that vanished",
+    Reason.RENAMED: "its folder has the files of a folder that was held back",
+    Reason.DOUBTED: "its folder appeared when a held-back folder vanished, and may be that folder",
+    Reason.SIMILAR: "it has most of the text of a held-back note that vanished",
 }
 
 
 @dataclass(slots=True)
 class _MatchingRows:
-    """The rows in the table of kept-back files that match one file."""
+    """The rows in the table of held-back files that match one file."""
 
-    rows: list[KeptBackFile] = field(default_factory=list)
+    rows: list[HeldBackFile] = field(default_factory=list)
     """The matching rows for single files."""
-    folders: list[tuple[Path, KeptBackFile]] = field(default_factory=list)
+    folders: list[tuple[Path, HeldBackFile]] = field(default_factory=list)
     """The rows for the folders above the file, each with the folder's path."""
-    vanished_notes: Sequence[KeptText] = ()
+    vanished_notes: Sequence[HeldBackText] = ()
     """The vanished notes of whose text the file has most."""
     is_from_template: bool = False
     """Whether the file has the text of a template."""
 
 
-class KeptBackCheck:
+class HeldBackCheck:
     """Check of one import's files against the table of files that need consent to be shared.
 
     The public methods block, and must be called in the order in which they are defined.
@@ -104,7 +108,7 @@ class KeptBackCheck:
         self._allowed.update(selection.allowed if selection else ())
         self._hashes: dict[int, FileHashes] = {}
         self._matching_rows_by_file: dict[int, _MatchingRows] = {}
-        self._folder_rows: dict[Path, list[tuple[Path, KeptBackFile]]] = {}
+        self._folder_rows: dict[Path, list[tuple[Path, HeldBackFile]]] = {}
         self._former_paths: Mapping[Path, Path] = {}
         self._renamed = RenamedFolders()
         self._templates = TemplateFinder()
@@ -112,14 +116,14 @@ class KeptBackCheck:
         self._outgoing_pictures: dict[bytes, set[str]] = {}
         """The audiences that this import gives to each content because a note shows it."""
         self._waiting_count = 0
-        self._new_rows: list[KeptBackFile] = []
-        self._new_texts: list[KeptText] = []
-        self._waiting_files: list[tuple[Path, KeptBackFile]] = []
+        self._new_rows: list[HeldBackFile] = []
+        self._new_texts: list[HeldBackText] = []
+        self._waiting_files: list[tuple[Path, HeldBackFile]] = []
         self._released_texts: set[bytes] = set()
         self._released_files: list[tuple[FileHashes, str, tuple[bytes, ...]]] = []
         self._released_folders: set[tuple[Path, bytes]] = set()
         self._paths_awaiting_approval = (
-            [found_file.path for found_file in selection.left_out if found_file.is_kept_back]
+            [found_file.path for found_file in selection.left_out if found_file.is_held_back]
             if selection
             else []
         )
@@ -139,7 +143,7 @@ class KeptBackCheck:
         """
         self._former_paths = former_paths
         self._renamed = self._find_renamed_folders(db, left_out, later_moves)
-        has_rows = has_kept_back_files(db) or bool(self._renamed)
+        has_rows = has_held_back_files(db) or bool(self._renamed)
         has_items = has_sources(db)
         new_files = (scanned.file.path for _, scanned in self._files_on_disk() if _is_at_new_path(scanned))
         renamed_notes = (
@@ -181,25 +185,25 @@ class KeptBackCheck:
         return has_releases or bool(self._new_rows or self._renamed or self._waiting_files_by_folder)
 
     def save(self, db: sqlite3.Connection, now: int) -> None:
-        """Write the decisions into the table of kept-back files."""
+        """Write the decisions into the table of held-back files."""
         self._renamed.save(db, now)
         for hashes, audience, contents in self._released_files:
-            release_kept_back(db, hashes.path_hash, audience, hashes.identity, contents)
+            release_held_back(db, hashes.path_hash, audience, hashes.identity, contents)
         blocked_folders = {folder for path in self._paths_awaiting_approval for folder in path.parents}
         for folder, path_hash in self._released_folders:
             if folder not in blocked_folders:
-                release_kept_back(db, path_hash, PRIVATE)
-                forget_kept_folder(db, path_hash)
-        forget_kept_texts(db, self._released_texts)
-        remember_kept_back(db, self._new_rows, now)
-        remember_kept_texts(db, self._new_texts, now)
+                release_held_back(db, path_hash, PRIVATE)
+                forget_held_back_folder(db, path_hash)
+        forget_held_back_texts(db, self._released_texts)
+        remember_held_back(db, self._new_rows, now)
+        remember_held_back_texts(db, self._new_texts, now)
         waiting_folders = []
         for folder, files in self._waiting_files_by_folder.items():
             is_top = self._waiting_files_by_folder.keys().isdisjoint(folder.parents)
             waiting_folders.append(
                 describe_folder(folder, FolderRole.TOP if is_top else FolderRole.INNER, files)
             )
-        remember_kept_folders(db, waiting_folders, now, are_complete=False)
+        remember_held_back_folders(db, waiting_folders, now, are_complete=False)
 
     def _find_renamed_folders(
         self, db: sqlite3.Connection, left_out: Sequence[FoundFile], later_moves: Mapping[Path, Path]
@@ -223,7 +227,7 @@ class KeptBackCheck:
         path = scanned.file.path
         body_digest = scanned.file.content or b""
         is_name_reused = scanned.stored_source is None and bool(gone_from(db, path))
-        match.rows += find_kept_back_rows(
+        match.rows += find_held_back_rows(
             db, hashes, body_digest, is_new=scanned.source is None, is_name_reused=is_name_reused
         )
         match.is_from_template = bool(match.rows) and has_template_text(
@@ -237,12 +241,12 @@ class KeptBackCheck:
 
     def _rows_from_other_path(
         self, db: sqlite3.Connection, path: Path, hashes: FileHashes
-    ) -> list[KeptBackFile]:
+    ) -> list[HeldBackFile]:
         """List the rows that a file or folder has brought along when a folder was renamed or moved."""
         if path in self._former_paths and path not in self._renamed.rows:
-            for row in find_kept_back(db, hash_path(self._former_paths[path]), None):
+            for row in find_held_back(db, hash_path(self._former_paths[path]), None):
                 extent = Extent.FILE if row.extent == Extent.FILE else Extent.FOLDER
-                self._renamed.rows[path] = hashes.to_kept_back_row(row.reason, row.audience, extent)
+                self._renamed.rows[path] = hashes.to_held_back_row(row.reason, row.audience, extent)
         return [self._renamed.rows[path]] if path in self._renamed.rows else []
 
     def _note_outgoing_picture(self, scanned: ScannedFile) -> None:
@@ -264,7 +268,7 @@ class KeptBackCheck:
             if self._scan.is_on_disk(scanned)
         )
 
-    def _rows_for_exposed_items(self, db: sqlite3.Connection, scanned: ScannedFile) -> Iterator[KeptBackFile]:
+    def _rows_for_exposed_items(self, db: sqlite3.Connection, scanned: ScannedFile) -> Iterator[HeldBackFile]:
         """Yield a temporary row for each item that this file may expose to more readers.
 
         Such an item has the same text as the file, or was published from the file's path.
@@ -279,22 +283,22 @@ class KeptBackCheck:
         for place, source in places_and_sources:
             audience = audience_of_source(db, source)
             if audience is not None and (audience == PRIVATE or self._is_in_named_paths(source)):
-                yield KeptBackFile(
+                yield HeldBackFile(
                     place, b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0
                 )
 
     def _is_in_named_paths(self, source: Source) -> bool:
         return any(source.path.is_relative_to(root) for root in self._scan.named_paths)
 
-    def _ancestor_folder_rows(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, KeptBackFile]]:
+    def _ancestor_folder_rows(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, HeldBackFile]]:
         if folder not in self._folder_rows:
-            folder_rows: list[tuple[Path, KeptBackFile]] = []
+            folder_rows: list[tuple[Path, HeldBackFile]] = []
             if any(map(folder.is_relative_to, self._scan.named_paths)):
                 folder_rows += (
                     self._ancestor_folder_rows(db, folder.parent) if folder != folder.parent else ()
                 )
                 if (hashes := hash_file(folder)) is not None:
-                    rows = find_kept_back(db, hashes.path_hash, hashes.identity)
+                    rows = find_held_back(db, hashes.path_hash, hashes.identity)
                     rows += self._rows_from_other_path(db, folder, hashes)
                     folder_rows += [(folder, row) for row in rows if row.extent != Extent.FILE]
             self._folder_rows[folder] = folder_rows
@@ -312,7 +316,7 @@ class KeptBackCheck:
                 continue
             audience = verdict.audience
             rows = [*match.rows, *(row for _, row in match.folders)]
-            rows += [hashes.to_kept_back_row(Reason.SIMILAR, text.audience) for text in match.vanished_notes]
+            rows += [hashes.to_held_back_row(Reason.SIMILAR, text.audience) for text in match.vanished_notes]
             causes = [row for row in rows if self._is_restricted_by(row, scanned, audience)]
             if not causes or self._is_already_shared(db, scanned, audience):
                 self._released_files.append((hashes, audience, ()))
@@ -322,10 +326,10 @@ class KeptBackCheck:
                 self._released_texts.update(text.place for text in match.vanished_notes)
             else:
                 self._keep_back(scanned, hashes, match, causes)
-                limits[number] = Wait(Cause.KEPT_BACK, REASON_MESSAGES[causes[0].reason])
+                limits[number] = Wait(Cause.HELD_BACK, REASON_MESSAGES[causes[0].reason])
         return limits
 
-    def _is_restricted_by(self, row: KeptBackFile, scanned: ScannedFile, audience: str) -> bool:
+    def _is_restricted_by(self, row: HeldBackFile, scanned: ScannedFile, audience: str) -> bool:
         is_widened = scanned.rules.may_widen and scanned.old_audience not in (None, audience)
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
         if row.reason in REASONS_FROM_EXISTING_ITEMS and (
@@ -345,7 +349,7 @@ class KeptBackCheck:
         return any(not widens_audience(shared_with, audience, self._scan.people) for shared_with in audiences)
 
     def _has_consent(
-        self, scanned: ScannedFile, match: _MatchingRows, causes: Sequence[KeptBackFile]
+        self, scanned: ScannedFile, match: _MatchingRows, causes: Sequence[HeldBackFile]
     ) -> bool:
         path = scanned.file.path
         if self._request.share_kept or path in self._scan.named_paths:
@@ -359,7 +363,7 @@ class KeptBackCheck:
         return file_states_audience and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
     def _keep_back(
-        self, scanned: ScannedFile, hashes: FileHashes, match: _MatchingRows, causes: Sequence[KeptBackFile]
+        self, scanned: ScannedFile, hashes: FileHashes, match: _MatchingRows, causes: Sequence[HeldBackFile]
     ) -> None:
         self._paths_awaiting_approval.append(scanned.file.path)
         self._waiting_count += 1
@@ -389,7 +393,7 @@ class KeptBackCheck:
         if verdict.skip or verdict.wait or not widens_audience(audience, usual_audience, scan.people):
             return
         if scan.is_on_disk(scanned) and (hashes := self._hashes.get(number) or hash_file(path)) is not None:
-            self._new_rows.append(hashes.to_kept_back_row(Reason.NARROWER, audience))
+            self._new_rows.append(hashes.to_held_back_row(Reason.NARROWER, audience))
 
 
 def _is_at_new_path(scanned: ScannedFile) -> bool:
@@ -401,5 +405,5 @@ def _is_checked_as_attachment(scanned: ScannedFile) -> bool:
     return scanned.is_attachment and not scanned.is_drawing
 
 
-def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:
+def _has_private_item(causes: Iterable[HeldBackFile]) -> bool:
     return any(row.reason in REASONS_FROM_EXISTING_ITEMS and row.audience == PRIVATE for row in causes)

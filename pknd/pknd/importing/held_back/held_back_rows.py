@@ -1,6 +1,6 @@
 """Database rows that remember the files which an import has left out, such as ignored files.
 
-The rows keep these files back: a later import shares them only with the user's consent. All functions block.
+The rows hold these files back: a later import shares them only with the user's consent. All functions block.
 """
 
 import os
@@ -23,25 +23,25 @@ from pknd.formats.capture.files.clutter import (
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.formats.capture.secrets.files import find_secret_by_entries, find_secret_by_folder_name
 from pknd.importing.file_hashes import hash_file, hash_state
-from pknd.importing.kept_back.note_fingerprints import fingerprint_notes, is_note
-from pknd.importing.kept_back.templates import TemplateFinder
+from pknd.importing.held_back.note_fingerprints import fingerprint_notes, is_note
+from pknd.importing.held_back.templates import TemplateFinder
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.sources.kept_back import (
+from pknd.storage.store.sources.held_back import (
     Extent,
-    KeptBackFile,
+    HeldBackFile,
     Reason,
     hash_path,
     known_file_states,
-    remember_kept_back,
+    remember_held_back,
 )
-from pknd.storage.store.sources.kept_folders import (
+from pknd.storage.store.sources.held_back_folders import (
     FolderRole,
-    KeptFolder,
+    HeldBackFolder,
     describe_folder,
-    merge_kept_folders,
-    remember_kept_folders,
+    merge_held_back_folders,
+    remember_held_back_folders,
 )
-from pknd.storage.store.sources.kept_texts import KeptText, remember_kept_texts
+from pknd.storage.store.sources.held_back_texts import HeldBackText, remember_held_back_texts
 from pknd.storage.store.sources.source_files import (
     audience_of_source,
     source_at,
@@ -92,17 +92,17 @@ class RememberedPath(NamedTuple):
 class LeftOutRows(NamedTuple):
     """Rows for left-out files and their folders that the database lacks."""
 
-    files: Sequence[KeptBackFile]
-    folders: Sequence[KeptFolder]
-    texts: Sequence[KeptText]
+    files: Sequence[HeldBackFile]
+    folders: Sequence[HeldBackFolder]
+    texts: Sequence[HeldBackText]
 
     def __bool__(self) -> bool:
         return bool(self.files or self.folders)
 
     def save(self, db: sqlite3.Connection, now: int) -> None:
-        remember_kept_back(db, self.files, now)
-        remember_kept_folders(db, self.folders, now)
-        remember_kept_texts(db, self.texts, now)
+        remember_held_back(db, self.files, now)
+        remember_held_back_folders(db, self.folders, now)
+        remember_held_back_texts(db, self.texts, now)
 
 
 @dataclass(slots=True)
@@ -163,7 +163,7 @@ def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     return entries
 
 
-def members_of_folders(entries: Sequence[RememberedPath]) -> list[KeptFolder]:
+def members_of_folders(entries: Sequence[RememberedPath]) -> list[HeldBackFolder]:
     """Describe folders by their left-out files. Omit generated folders, templates and secrets."""
     whole_folders = {Path(entry.path) for entry in entries if entry.extent is not Extent.FILE}
     files_by_parent: dict[str, list[str]] = {}
@@ -196,7 +196,7 @@ def build_left_out_rows(store: Store, entries: Sequence[RememberedPath]) -> Left
     files = _build_file_rows(store, entries)
     return LeftOutRows(
         [row for _, row in files],
-        store.read_blocking(lambda db: merge_kept_folders(db, folders)),
+        store.read_blocking(lambda db: merge_held_back_folders(db, folders)),
         store.read_blocking(lambda db: _fingerprint_files(db, files)) if files else (),
     )
 
@@ -233,8 +233,8 @@ def _is_generated(folder: Path, files: Sequence[str]) -> bool:
 
 
 def _fingerprint_files(
-    db: sqlite3.Connection, files: Iterable[tuple[RememberedPath, KeptBackFile]]
-) -> list[KeptText]:
+    db: sqlite3.Connection, files: Iterable[tuple[RememberedPath, HeldBackFile]]
+) -> list[HeldBackText]:
     """Build fingerprints for the notes that were read, but not for mere copies of shared notes."""
     read = [(Path(entry.path), row) for entry, row in files if entry.read_content]
     return fingerprint_notes(db, [(path, row) for path, row in read if row.content or source_at(db, path)])
@@ -242,7 +242,7 @@ def _fingerprint_files(
 
 def _build_file_rows(
     store: Store, entries: Sequence[RememberedPath]
-) -> list[tuple[RememberedPath, KeptBackFile]]:
+) -> list[tuple[RememberedPath, HeldBackFile]]:
     entries = [*entries, *store.read_blocking(lambda db: list(_find_published_in_folders(db, entries)))]
     path_hashes = [hash_path(_real_path(entry)) for entry in entries]
     stored_states = store.read_blocking(lambda db: known_file_states(db, path_hashes))
@@ -255,7 +255,7 @@ def _build_file_rows(
             continue
         hashes = hash_file(entry.path, read_content=entry.read_content and real_path == entry.path)
         if hashes is not None:
-            row = hashes.to_kept_back_row(entry.reason, extent=entry.extent)
+            row = hashes.to_held_back_row(entry.reason, extent=entry.extent)
             state = _state_of(entry, path_hash, hashes.file_stat)
             rows.append((entry, row._replace(place=path_hash, state=state)))
     return store.read_blocking(
@@ -296,7 +296,7 @@ def _find_published_in_folders(
             )
 
 
-def _clear_hash_if_content_shared(db: sqlite3.Connection, row: KeptBackFile) -> KeptBackFile:
+def _clear_hash_if_content_shared(db: sqlite3.Connection, row: HeldBackFile) -> HeldBackFile:
     """Clear a row's content hash if that content is already shared with other people.
 
     An example is the ignored backup of a shared note.

@@ -1,6 +1,6 @@
 """Background task that saves the user's text in a private note when other people erase it.
 
-The rules are in docs/spec/pages.md, under "Kept words".
+The rules are in docs/spec/pages.md, under "Rescued words".
 """
 
 import sqlite3
@@ -17,8 +17,8 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.items.deleting.annexes import draft_signature_copies
 from pknd.items.deleting.erased_words import ErasedWorkFinder, is_device_removal
-from pknd.items.deleting.kept_drafts import draft_private_copies, is_taken_back
 from pknd.items.deleting.missed_edits import MissedEdits, put_missed_drafts
+from pknd.items.deleting.rescued_drafts import draft_private_copies, is_taken_back
 from pknd.items.deleting.retract import Retractor
 from pknd.items.publishing.attachments import AttachmentPlan
 from pknd.items.publishing.preconditions import Precondition, WriteConflict, same_result
@@ -31,14 +31,14 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
-from pknd.storage.store.records.deleting.kept_copies import (
-    KeptCopy,
+from pknd.storage.store.records.deleting.rescued_copies import (
+    RescuedCopy,
     canonical_copy,
     duplicate_copies,
-    kept_copy_of,
     register_copy,
+    rescued_copy_of,
 )
-from pknd.storage.store.records.deleting.kept_records import (
+from pknd.storage.store.records.deleting.rescued_records import (
     erase_saved_records,
     has_lost_records,
     saved_items,
@@ -103,8 +103,8 @@ class ErasedWorkSaver:
         If several of the user's devices saved the same work, the loop deletes the duplicates.
         """
         store = self._env.store
-        backup_wakeup = store.changes.wakeup(Topic.KEPT)
-        backup_or_state_wakeup = store.changes.wakeup(Topic.KEPT, Topic.STATES)
+        backup_wakeup = store.changes.wakeup(Topic.RESCUED)
+        backup_or_state_wakeup = store.changes.wakeup(Topic.RESCUED, Topic.STATES)
         while True:
             if await store.read(lambda db: has_lost_records(db) or bool(self._items_with_late_edits(db))):
                 await sync.wait_until_caught_up(_TEXT_TIMEOUT_SECONDS)
@@ -137,7 +137,7 @@ class ErasedWorkSaver:
             return False
         except Exception as error:
             # The records stay saved, and the other items go on.
-            log.failure("items.words_not_kept", error)
+            log.failure("items.words_not_rescued", error)
             self._awaits_room |= lacks_room(error)
             return lacks_room(error)
         return True
@@ -158,7 +158,7 @@ class ErasedWorkSaver:
                 *((signed_draft.draft, signed_draft.record.id) for signed_draft in signed_drafts),
             ):
                 handle = draft.fields.handle or b""
-                details = KeptCopy(
+                details = RescuedCopy(
                     handle, draft.parsed.title, plan.eraser, plan.has_moved, plan.was_withdrawn
                 )
                 register_copy(db, copy, details)
@@ -238,7 +238,7 @@ class ErasedWorkSaver:
         """
         me = self._env.keys.author
         extra_fields, copy_details = await self._env.store.read(
-            lambda db: (seen_fields(db, duplicate, me), kept_copy_of(db, duplicate))
+            lambda db: (seen_fields(db, duplicate, me), rescued_copy_of(db, duplicate))
         )
         if copy_details is not None:
             draft = retraction_draft(

@@ -1,4 +1,4 @@
-"""Table of the fingerprints of kept-back notes. Like the table of kept-back files, it has only hashes."""
+"""Table of the fingerprints of held-back notes. Like the table of held-back files, it has only hashes."""
 
 import sqlite3
 from collections.abc import Collection, Iterable
@@ -8,8 +8,8 @@ MAX_TEXTS = 20_000
 """Limit on the rows of table `kept_text`. The oldest are deleted first."""
 
 
-class KeptText(NamedTuple):
-    """The fingerprint of the last text that a kept-back note had."""
+class HeldBackText(NamedTuple):
+    """The fingerprint of the last text that a held-back note had."""
 
     place: bytes
     """The hash of the path."""
@@ -22,7 +22,7 @@ class KeptText(NamedTuple):
     """The joined hashes of some of its phrases."""
 
 
-_COLUMNS = ", ".join(KeptText._fields)
+_COLUMNS = ", ".join(HeldBackText._fields)
 
 
 def choose_hash_key(db: sqlite3.Connection) -> bytes:
@@ -31,17 +31,17 @@ def choose_hash_key(db: sqlite3.Connection) -> bytes:
     return bytes(db.execute(query).fetchone()[0])
 
 
-def list_kept_text_places(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
+def list_held_back_text_places(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
     """List `place` and `parents` of each note."""
     return [(place, parents) for place, parents in db.execute("SELECT place, parents FROM kept_text")]
 
 
-def get_kept_texts(db: sqlite3.Connection, places: Iterable[bytes]) -> list[KeptText]:
+def get_held_back_texts(db: sqlite3.Connection, places: Iterable[bytes]) -> list[HeldBackText]:
     query = f"SELECT {_COLUMNS} FROM kept_text WHERE place = ?"  # noqa: S608
-    return [KeptText(*row) for place in places for row in db.execute(query, (place,))]
+    return [HeldBackText(*row) for place in places for row in db.execute(query, (place,))]
 
 
-def remember_kept_texts(db: sqlite3.Connection, texts: Collection[KeptText], now: int) -> None:
+def remember_held_back_texts(db: sqlite3.Connection, texts: Collection[HeldBackText], now: int) -> None:
     """Store fingerprints, and delete the oldest beyond the limit."""
     if not texts:
         return
@@ -56,5 +56,5 @@ def remember_kept_texts(db: sqlite3.Connection, texts: Collection[KeptText], now
         )
 
 
-def forget_kept_texts(db: sqlite3.Connection, places: Iterable[bytes]) -> None:
+def forget_held_back_texts(db: sqlite3.Connection, places: Iterable[bytes]) -> None:
     db.executemany("DELETE FROM kept_text WHERE place = ?", [(place,) for place in places])

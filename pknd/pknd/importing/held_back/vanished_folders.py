@@ -1,4 +1,4 @@
-"""Search on disk for the kept-back folders and notes, of whose paths pkn has only hashes.
+"""Search on disk for the held-back folders and notes, of whose paths pkn has only hashes.
 
 All functions block.
 """
@@ -10,8 +10,8 @@ from enum import Enum, auto
 from pathlib import Path
 
 from pknd.formats.capture.files.clutter import NEVER_IMPORTED_NAMES
-from pknd.storage.store.sources.kept_back import hash_path, split_hashes
-from pknd.storage.store.sources.kept_folders import KeptFolder, list_expected_folders
+from pknd.storage.store.sources.held_back import hash_path, split_hashes
+from pknd.storage.store.sources.held_back_folders import HeldBackFolder, list_expected_folders
 
 
 class Presence(Enum):
@@ -33,7 +33,7 @@ class FolderLocator:
         self._subfolders: dict[str, dict[bytes, str] | None] = {}
         self._files: dict[bytes, dict[bytes, str] | None] = {}
 
-    def locate(self, folder: KeptFolder) -> Presence:
+    def locate(self, folder: HeldBackFolder) -> Presence:
         path = self._descend((*folder.parents, folder.place), len(folder.parents))
         if isinstance(path, Presence):
             return path
@@ -73,7 +73,7 @@ class FolderLocator:
 
 
 def find_vanished_folders(db: sqlite3.Connection, root: Path) -> frozenset[bytes]:
-    """Return the path hashes of the kept-back folders below `root` that have vanished since the last look."""
+    """Return the path hashes of the held-back folders below `root` that have vanished since the last look."""
     locator = FolderLocator([root])
     return frozenset(
         folder.place for folder in list_expected_folders(db) if locator.locate(folder) is Presence.MISSING
