@@ -118,7 +118,7 @@ def _count_tags(db: sqlite3.Connection, author: bytes | None) -> list[tuple[str,
     feed_tags = [tag.casefold() for (tag,) in db.execute("SELECT value FROM feed, json_each(tags)")]
     is_shown = (
         f"record.head AND record.shown AND {sql.no_hidden_lead_sql()} AND {sql.not_carried_copy_sql()}"
-        f" AND {sql.no_feed_twin_sql()} AND (?1 IS NULL OR record.author = ?1)"
+        f" AND {sql.no_feed_duplicate_sql()} AND (?1 IS NULL OR record.author = ?1)"
     )
     own_tags = (
         f"tag JOIN record ON record.rowid = tag.record WHERE {is_shown} AND (record.kind <> 'bookmark'"

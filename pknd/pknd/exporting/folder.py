@@ -356,8 +356,8 @@ class ExportFolder:
             (self.root / _TEMP_FILE_NAME).unlink(missing_ok=True)
             current_by_folded_path = {path.casefold(): path for path in self._current_files}
             for path in self._previous_files:
-                twin = current_by_folded_path.get(path.casefold())
-                if path not in self._current_files and not (twin and self._is_same_file(path, twin)):
+                namesake = current_by_folded_path.get(path.casefold())
+                if path not in self._current_files and not (namesake and self._is_same_file(path, namesake)):
                     self._remove_stale_file(path)
             self._write_manifests()
         except OSError as error:

@@ -16,6 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.network_scopes import NetworkScope, scope_of_host
+from pknd.feeds.duplicates import merge_duplicates
 from pknd.feeds.entries import EntriesPlan, EntryPlanner, needs_renewal, prepare_entry_updates
 from pknd.feeds.notices import dead_feed_notice, over_limit_notice, record_failure_streak
 from pknd.feeds.novelty import Novelty, find_new_entries, lacks_stored_entries
@@ -27,7 +28,6 @@ from pknd.feeds.schedule import (
     schedule_after_failure,
     schedule_after_success,
 )
-from pknd.feeds.twins import merge_twins
 from pknd.formats.capture.secrets.addresses import tokens_in_path
 from pknd.formats.http_client.client import FetchLimits, FetchResult, HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
@@ -121,7 +121,9 @@ class FeedRefresher:
         """Refresh each feed when it is due, as long as the daemon runs."""
         wakeup = self._env.store.changes.wakeup(Topic.FEEDS)
         while True:
-            await merge_twins(self._env.store, self._publisher, lambda: wait_for_sync(_DEVICE_SYNC_TIMEOUT_S))
+            await merge_duplicates(
+                self._env.store, self._publisher, lambda: wait_for_sync(_DEVICE_SYNC_TIMEOUT_S)
+            )
             await extend_retention(self._env, self._publisher)
             now = self._env.now()
             due_feeds = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]

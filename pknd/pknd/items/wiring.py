@@ -18,9 +18,9 @@ from pknd.items.audience_changes.service import AudienceChanger
 from pknd.items.audience_changes.shared_by_mistake import SharedByMistake
 from pknd.items.contents.broken_libraries import BrokenLibraries
 from pknd.items.contents.previews import Media
+from pknd.items.deleting.duplicates.merging import DuplicateItems
 from pknd.items.deleting.postponed import PostponedNarrowing
 from pknd.items.deleting.rescued_words import ErasedWorkSaver
-from pknd.items.deleting.twins.merging import DuplicateItems
 from pknd.items.drafts.service import Drafts
 from pknd.items.drafts.sweeping import DraftSweeper
 from pknd.items.editing.joins import JoinPublisher
@@ -209,7 +209,7 @@ class ItemServices:
             ),
             "rescued words": writing_loop(people, partial(erased_work_saver.run, network.sync)),
             "trash": writing_loop(people, partial(self.own_trash.run, network.caught_up_with_devices)),
-            "twins": writing_loop(people, partial(self.duplicates.run, network.caught_up_with_devices)),
+            "duplicates": writing_loop(people, partial(self.duplicates.run, network.caught_up_with_devices)),
             "narrowing": writing_loop(people, self.postponed_narrowing.run),
             "drafts": draft_sweeper.run,
             "shared versions": writing_loop(people, self.live.run),

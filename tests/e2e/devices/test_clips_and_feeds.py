@@ -132,7 +132,7 @@ async def test_a_later_merge_on_another_machine_hides_no_edit_of_a_comment(
             await comment(desk)
         # The machines part after each has both items, and before either has merged them.
         with monkeypatch.context() as patch:
-            patch.setattr(refresher, "merge_twins", postpone)
+            patch.setattr(refresher, "merge_duplicates", postpone)
             async with laptop.running():
                 await comment(laptop)
                 async with desk.running():
@@ -185,7 +185,7 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
             site.answers["/rss"] = feed(2)
             await work(desk, "ben")
         with monkeypatch.context() as patch:
-            patch.setattr(refresher, "merge_twins", postpone)
+            patch.setattr(refresher, "merge_duplicates", postpone)
             async with laptop.running():
                 await work(laptop, "eva")
                 async with desk.running():

@@ -65,7 +65,7 @@ REASON_MESSAGES: dict[str, str] = {
     Reason.TEMPLATE: "it was ignored before, or is a copy of an ignored file",
     Reason.SECRET: "it was left out before for a key or password",
     Reason.NARROWER: _COPY_OF_NARROWER_NOTE_MESSAGE,
-    Reason.TWIN: _COPY_OF_NARROWER_NOTE_MESSAGE,
+    Reason.DUPLICATE: _COPY_OF_NARROWER_NOTE_MESSAGE,
     Reason.RENAMED: "its folder has the files of a folder that was held back",
     Reason.DOUBTED: "its folder appeared when a held-back folder vanished, and may be that folder",
     Reason.SIMILAR: "it has most of the text of a held-back note that vanished",
@@ -284,7 +284,7 @@ class HeldBackCheck:
             audience = audience_of_source(db, source)
             if audience is not None and (audience == PRIVATE or self._is_in_named_paths(source)):
                 yield HeldBackFile(
-                    place, b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0
+                    place, b"", None, None, Reason.DUPLICATE, audience, Extent.FILE, False, False, 0
                 )
 
     def _is_in_named_paths(self, source: Source) -> bool:
@@ -331,7 +331,7 @@ class HeldBackCheck:
 
     def _is_restricted_by(self, row: HeldBackFile, scanned: ScannedFile, audience: str) -> bool:
         is_widened = scanned.rules.may_widen and scanned.old_audience not in (None, audience)
-        # The notes that show a picture decide on its readers, also if a private note shows its twin.
+        # The notes that show a picture decide on its readers, also if a private note shows its duplicate.
         if row.reason in REASONS_FROM_EXISTING_ITEMS and (
             self._scan.verdict(scanned.number).shown_by or is_widened
         ):

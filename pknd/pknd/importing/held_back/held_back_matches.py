@@ -10,7 +10,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.held_back import Extent, HeldBackFile, Reason, find_held_back
 from pknd.storage.store.sources.source_files import sources_with_content
 
-REASONS_FROM_EXISTING_ITEMS = (Reason.NARROWER, Reason.TWIN)
+REASONS_FROM_EXISTING_ITEMS = (Reason.NARROWER, Reason.DUPLICATE)
 
 
 def find_held_back_rows(
@@ -89,7 +89,7 @@ def build_lasting_row(
     cause = min(lasting_causes, key=lambda row: row.audience != PRIVATE)
     reason = cause.reason
     if reason in REASONS_FROM_EXISTING_ITEMS:
-        reason = Reason.TWIN
+        reason = Reason.DUPLICATE
     elif reason == Reason.IGNORED and is_template:
         reason = Reason.TEMPLATE
     elif reason == Reason.TEMPLATE and not is_template:

@@ -45,18 +45,18 @@ def shown_files(path: Path, text: str, *, is_drawing: bool) -> tuple[str, ...]:
     if path.name.lower().endswith(".org"):
         return tuple(attached_files(path, without_comments(text, ORG)))
     links = list(_canvas_links(text)) if is_canvas(path.name) else []
-    twins = []
+    siblings = []
     name = path.name.removesuffix(".md")
     if is_drawing or name.endswith(".excalidraw"):
         stems = dict.fromkeys((name, name.removesuffix(".excalidraw")))
-        twins = [stem + suffix for stem in stems for suffix in _RENDERING_SUFFIXES]
+        siblings = [stem + suffix for stem in stems for suffix in _RENDERING_SUFFIXES]
     elif ".excalidraw." in name and name.endswith(_RENDERING_SUFFIXES):
         stem = name.rpartition(".excalidraw.")[0]
-        twins = [stem + MARKDOWN_DRAWING_SUFFIX, f"{stem}.excalidraw"]
-    for twin in twins:
+        siblings = [stem + MARKDOWN_DRAWING_SUFFIX, f"{stem}.excalidraw"]
+    for sibling in siblings:
         with suppress(OSError):  # The name is too long.
-            if path.with_name(twin).is_file():
-                links.append(f"[[./{twin}]]")
+            if path.with_name(sibling).is_file():
+                links.append(f"[[./{sibling}]]")
     return tuple(dict.fromkeys(links))
 
 

@@ -13,8 +13,8 @@ from pknd.storage.store.records.visibility import (
     OPENED_OR_SHARED,
     by_known_sql,
     by_near_sql,
+    no_feed_duplicate_sql,
     no_feed_entry_sql,
-    no_feed_twin_sql,
     no_hidden_lead_sql,
     not_carried_copy_sql,
 )
@@ -28,7 +28,7 @@ _CHOSEN_AUTHORS = (
 _IS_FEEDS_TAG = "tag.tag IN (SELECT value FROM json_each(:feed_tags))"
 _IS_SHOWN = (
     f"record.head AND record.shown AND {no_hidden_lead_sql()} AND {not_carried_copy_sql()}"
-    f" AND {no_feed_twin_sql()}"
+    f" AND {no_feed_duplicate_sql()}"
 )
 _IS_COUNTED = f"{_IS_SHOWN} AND (record.kind <> 'bookmark' OR {no_feed_entry_sql()} OR {_IS_FEEDS_TAG})"
 _IS_USUALLY_COUNTED = (

@@ -190,7 +190,7 @@ def listed_clauses(alias: str, now: int, *, leads: bool) -> tuple[list[str], lis
         f"({alias}.expires IS NULL OR {alias}.expires > ?)",
         f"({alias}.time <= ? OR {_may_be_future_dated_sql(alias)})",
         is_for_user,
-        no_feed_twin_sql(alias),
+        no_feed_duplicate_sql(alias),
     ]
     return clauses, [now, now + MAX_AHEAD_MS]
 
@@ -267,6 +267,6 @@ def no_feed_entry_sql(alias: str = "record") -> str:
     )
 
 
-def no_feed_twin_sql(alias: str = "record") -> str:
+def no_feed_duplicate_sql(alias: str = "record") -> str:
     """Exclude the expiring feed entries that table `feed_twin` lists as duplicates."""
     return f"({alias}.expires IS NULL OR {alias}.item NOT IN (SELECT twin FROM feed_twin))"

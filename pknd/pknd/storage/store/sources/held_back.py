@@ -34,7 +34,7 @@ class Reason(StrEnum):
     SECRET = "secret"  # noqa: S105
     TEMPLATE = "template"  # An ignored file whose copies are meant to be filled in.
     NARROWER = "narrower"  # It is published for fewer readers than the files around it.
-    TWIN = "twin"  # It had the content, identity or path of such a file.
+    DUPLICATE = "twin"  # It had the content, identity or path of such a file.
     RENAMED = "renamed"  # It is or lies in a folder that has the files of a held-back folder.
     DOUBTED = "doubted"  # It is or lies in a folder that appeared when a held-back folder vanished.
     SIMILAR = "similar"  # It has most of the text of a held-back note that vanished.

@@ -5,7 +5,7 @@ device shows the item that it had first. The other item is a duplicate, is liste
 expires unseen.
 
 The duplicate is not deleted, since that could destroy a comment on it that has not arrived yet. If the
-user has worked on both items, `pknd.feeds.twins` merges them.
+user has worked on both items, `pknd.feeds.duplicates` merges them.
 """
 
 import sqlite3
@@ -89,13 +89,13 @@ def adopt_feed_entry(db: sqlite3.Connection, record: Record) -> None:
         db.execute("INSERT OR IGNORE INTO feed_twin VALUES (?, ?)", (item, existing_row[0]))
 
 
-def twins_both_touched(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
+def duplicates_both_touched(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
     """List the pairs of (duplicate, shown item) of which the user has worked on both."""
     query = (
         f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED_BY_USER.format('twin')}"  # noqa: S608
         f" AND {IS_TOUCHED_BY_USER.format('kept')}"
     )
-    return [(Cid(twin), Cid(kept)) for twin, kept in db.execute(query)]
+    return [(Cid(duplicate), Cid(kept)) for duplicate, kept in db.execute(query)]
 
 
 def preferred_duplicates(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
@@ -109,15 +109,15 @@ def preferred_duplicates(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
         f" WHERE {IS_TOUCHED_BY_USER.format('twin')}"
     )
     return [
-        (Cid(twin), Cid(kept))
-        for twin, kept, is_kept_touched in db.execute(query).fetchall()
-        if not is_kept_touched or _outlives(db, twin, kept)
+        (Cid(duplicate), Cid(kept))
+        for duplicate, kept, is_kept_touched in db.execute(query).fetchall()
+        if not is_kept_touched or _outlives(db, duplicate, kept)
     ]
 
 
-def _outlives(db: sqlite3.Connection, twin: Cid, kept: Cid) -> bool:
-    """Tell whether `kept` was merged into `twin`, or was deleted while `twin` remains."""
-    state = state_of(db, twin)
+def _outlives(db: sqlite3.Connection, duplicate: Cid, kept: Cid) -> bool:
+    """Tell whether `kept` was merged into `duplicate`, or was deleted while `duplicate` remains."""
+    state = state_of(db, duplicate)
     return kept in state.earlier_items or (bool(state.heads) and current_version(db, kept) is None)
 
 
@@ -125,7 +125,7 @@ def show_preferred_duplicates(db: sqlite3.Connection) -> None:
     """Show each of the `preferred_duplicates`. The item that was shown so far becomes the duplicate."""
     for pair in preferred_duplicates(db):
         if not db.execute("DELETE FROM feed_twin WHERE twin = ? AND kept = ?", pair).rowcount:
-            continue  # A third twin has just taken the place.
+            continue  # A third duplicate has just taken the place.
         db.execute("UPDATE feed_twin SET kept = ?1 WHERE kept = ?2", pair)
         db.execute("REPLACE INTO feed_twin VALUES (?2, ?1)", pair)
         db.execute("DELETE FROM news WHERE about = ?", pair[1:])

@@ -100,13 +100,13 @@ onView(loadOpenFolders);
  */
 function replacePlaces(old, fresh) {
   /** @param {Element | null} row */
-  const twin = (row) => fresh.querySelector(`a[href="${CSS.escape(row?.getAttribute("href") ?? "")}"]`);
+  const counterpart = (row) => fresh.querySelector(`a[href="${CSS.escape(row?.getAttribute("href") ?? "")}"]`);
   for (const folder of old.querySelectorAll("details")) {
-    const row = twin(folder.previousElementSibling);
+    const row = counterpart(folder.previousElementSibling);
     (row && folderOf(row))?.toggleAttribute("open", folder.open);
   }
   const active = old.contains(document.activeElement) ? document.activeElement : null;
-  const row = active && twin(active.closest("li")?.firstElementChild ?? active);
+  const row = active && counterpart(active.closest("li")?.firstElementChild ?? active);
   const focused = row && active?.matches("summary") ? folderOf(row)?.firstElementChild : row;
   old.setAttribute("data-again", fresh.getAttribute("data-again") ?? "");
   if (old.isEqualNode(fresh)) return;

@@ -13,16 +13,16 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base import log
 from pknd.formats.capture.files.reading import format_path
-from pknd.items.deleting.twins.finding import (
+from pknd.items.deleting.duplicates.finding import (
     INCOMPLETE,
     DuplicatePair,
-    are_twins,
+    are_certain_duplicates,
     both_items_match_file,
     find_candidates,
     may_gain_readers,
     reasons_to_keep,
 )
-from pknd.items.deleting.twins.undoing import find_stranded_notices, undo_stranded_merges
+from pknd.items.deleting.duplicates.undoing import find_stranded_notices, undo_stranded_merges
 from pknd.items.editing.copies import draft_moved_notice, load_content
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import WriteConflict
@@ -62,7 +62,7 @@ class DuplicateItems:
                 await catch_up(_CATCH_UP_SECONDS)
                 await store.pause.wait()
                 await undo_stranded_merges(self._env, self._publisher)
-                should_retry = await self._retract_twins()
+                should_retry = await self._retract_certain_duplicates()
             delay = 2 * delay if should_retry else _MIN_RETRY_SECONDS
             await wakeup.wait(delay if should_retry else None)
 
@@ -71,10 +71,10 @@ class DuplicateItems:
             return False
         return has_sources(db) or bool(find_stranded_notices(db, self._env, self._publisher.people))
 
-    async def _retract_twins(self) -> bool:
-        """Retract the copies that are twins beyond doubt. Return whether a later try may find more."""
+    async def _retract_certain_duplicates(self) -> bool:
+        """Retract the copies that are duplicates beyond doubt. Return whether a later try may find more."""
         try:
-            async for step in self.find_duplicates(DuplicatesRequest(retract=True), only_twins=True):
+            async for step in self.find_duplicates(DuplicatesRequest(retract=True), only_certain=True):
                 if isinstance(step, Duplicates):
                     return any(duplicate.kept == INCOMPLETE for duplicate in step.duplicates)
         except WriteConflict:
@@ -82,13 +82,15 @@ class DuplicateItems:
         return True
 
     async def find_duplicates(
-        self, request: DuplicatesRequest, *, only_twins: bool = False
+        self, request: DuplicatesRequest, *, only_certain: bool = False
     ) -> AsyncGenerator[Progress | Duplicates]:
         """List duplicate items. End this machine's spare copies if the request asks for that."""
         store = self._env.store
         candidates = await store.read(lambda db: list(find_candidates(db, self._env.keys.author)))
-        if only_twins:
-            candidates = await store.read(lambda db: [pair for pair in candidates if are_twins(db, pair)])
+        if only_certain:
+            candidates = await store.read(
+                lambda db: [pair for pair in candidates if are_certain_duplicates(db, pair)]
+            )
         confirmed = []
         paired_items: set[Cid] = set()
         for done_count, pair in enumerate(candidates):

@@ -59,7 +59,7 @@ def find_candidates(db: sqlite3.Connection, me: AuthorId) -> Iterator[DuplicateP
                 )
 
 
-def are_twins(db: sqlite3.Connection, pair: DuplicatePair) -> bool:
+def are_certain_duplicates(db: sqlite3.Connection, pair: DuplicatePair) -> bool:
     """Tell whether two computers have put equal items into one folder, and both are still there."""
     local, other = (state_of(db, item) for item in (pair.source.item, pair.other.item_id))
     are_live = all(state.heads and not state.is_trashed for state in (local, other))
