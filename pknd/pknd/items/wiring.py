@@ -28,7 +28,7 @@ from pknd.items.editing.renamed_folders import follow_renamings
 from pknd.items.editing.service import EditingService
 from pknd.items.live.colleagues import Colleagues
 from pknd.items.live.service import LiveEditing
-from pknd.items.publishing.bridges import write_queued_bridges
+from pknd.items.publishing.ancestry_records import write_queued_ancestry_records
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.web_pages import WebPageFetcher
 from pknd.items.reading.collections import Collections
@@ -201,8 +201,9 @@ class ItemServices:
             "renamed folders": writing_loop(
                 people, partial(follow_renamings, env, publisher, network.sync.wait_until_caught_up)
             ),
-            "bridges": writing_loop(
-                people, partial(write_queued_bridges, env, people, network.sync, publisher.announce_stored)
+            "ancestry records": writing_loop(
+                people,
+                partial(write_queued_ancestry_records, env, people, network.sync, publisher.announce_stored),
             ),
             "missed notices": writing_loop(
                 people, partial(missed_notices.run, network.sync.wait_until_caught_up)

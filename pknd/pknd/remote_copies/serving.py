@@ -139,13 +139,15 @@ class _SendableState:
         return [base for base in bases if base.id in ancestors]
 
     def claims(self) -> list[Record]:
-        """List the bridge that names the item's owner, in place of a first version that is past."""
+        """List the ancestry record that names the item's owner, in place of a first version that is past."""
         rows = self._db.execute(
             f"SELECT block FROM {DROPS} AND old = ?1 AND +item = ?1 AND +author = ?2"  # noqa: S608
             " AND is_bridge AND +wire AND +scope = x'' ORDER BY time LIMIT 1",
             (self._item, state_of(self._db, self._item).owner),
         )
-        return [bridge for (block,) in rows if self._is_sendable(bridge := decode_stored(block))]
+        return [
+            ancestry_record for (block,) in rows if self._is_sendable(ancestry_record := decode_stored(block))
+        ]
 
     def comments(self) -> list[Record]:
         """List the comments that fit into a reply: those with a verdict first, and then the newest."""

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.drops import is_bridge
+from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.leads import MAX_LEADS_BYTES
@@ -383,8 +383,8 @@ def _select_item_state(records: Sequence[Record], item: Cid) -> list[Record]:
 
 
 def _is_side_record(record: Record) -> bool:
-    """Tell whether a record comes and goes with a full state: a comment, or the owner's bridge."""
-    return record.kind == "comment" or is_bridge(record)
+    """Tell whether a record comes and goes with a full state: a comment, or the owner's ancestry record."""
+    return record.kind == "comment" or is_ancestry_record(record)
 
 
 def _pack_untrusted_record_ids(records: Sequence[Record], view: PeopleView) -> bytes:

@@ -76,24 +76,25 @@ class VersionHistory(Ancestry[Cid]):
             cid: version.replaces for cid, version in self.versions.items()
         }
         super().__init__(self.parents)
-        bridges: dict[Cid, list[Cid]] = {}
+        drop_links: dict[Cid, list[Cid]] = {}
         for drop in drops:
             self.dropped.update(drop.record.replaces)
             if drop.about is not None:
-                bridges.setdefault(drop.about, []).extend((*drop.record.replaces, *drop.over))
-        if bridges:
-            self._add_drop_links(bridges)
+                drop_links.setdefault(drop.about, []).extend((*drop.record.replaces, *drop.over))
+        if drop_links:
+            self._add_drop_links(drop_links)
 
-    def _add_drop_links(self, bridges: Mapping[Cid, Sequence[Cid]]) -> None:
+    def _add_drop_links(self, drop_links: Mapping[Cid, Sequence[Cid]]) -> None:
         """Add the parent links that drops claim.
 
         A link that lies on a cycle is ignored. It must be false, since ids are hashes.
         """
         claimed_parents = {
-            cid: (*self.parents.get(cid, ()), *bridges.get(cid, ())) for cid in {*self.parents, *bridges}
+            cid: (*self.parents.get(cid, ()), *drop_links.get(cid, ()))
+            for cid in {*self.parents, *drop_links}
         }
         component = find_components(claimed_parents)
-        for about, earlier in bridges.items():
+        for about, earlier in drop_links.items():
             valid = (cid for cid in earlier if component.get(cid) != component[about])
             self.parents[about] = (*self.parents.get(about, ()), *valid)
 

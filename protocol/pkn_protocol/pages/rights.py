@@ -134,7 +134,7 @@ def _claimed_owners_outside_circle(
     if context.me in claims:
         return {context.me}
     if all(version.audience not in (None, "private") for version in versions):
-        # Only its owner writes a sealed item's versions, and her bridge may wait for an upgrade.
+        # Only its owner writes a sealed item's versions, and her ancestry record may wait for an upgrade.
         writers = {version.author for version in versions if version.understood}
         return (claims & writers or claims) if drops else writers
     return claims

@@ -11,7 +11,7 @@ import pytest
 
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.records.drops import is_bridge
+from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item, Unknown
 from pknd.network.sync.intake import Intake
@@ -408,7 +408,7 @@ def test_a_drop_in_a_team_is_no_bridge() -> None:
     drop = partial(
         writer.record, "drop", Unknown(), item=first.id, replaces=(first.id,), extra={"kept": True}
     )
-    assert is_bridge(drop()) and not is_bridge(drop(audience=CIRCLE))
+    assert is_ancestry_record(drop()) and not is_ancestry_record(drop(audience=CIRCLE))
 
 
 def test_an_edit_merges_when_the_friend_has_only_a_copy_of_the_page(chain):

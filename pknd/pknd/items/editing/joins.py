@@ -23,7 +23,7 @@ from pkn_protocol.text.replaced_lines import find_replaced_lines
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.items.editing.restating import draft_current_text
-from pknd.items.publishing.bridges import read_title_and_text
+from pknd.items.publishing.ancestry_records import read_title_and_text
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import WriteConflict
 from pknd.items.publishing.publisher import Publisher
@@ -37,7 +37,7 @@ from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import gather_knowledge
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.sync.bridges import unjoined_items
+from pknd.storage.store.records.sync.ancestry_records import unjoined_items
 from pknd.storage.store.records.sync.past import present_versions
 from pknd.storage.store.settings import OWNER_SQL
 

@@ -18,7 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.properties import merge_properties
 from pknd.items.contents.media_texts import store_document_text
 from pknd.items.contents.stored_findings import remember_findings
-from pknd.items.publishing.bridges import BridgeWriter
+from pknd.items.publishing.ancestry_records import AncestryWriter
 from pknd.items.publishing.preconditions import Precondition, WriteConflict
 from pknd.items.publishing.version_drafts import SignedDraft
 from pknd.items.publishing.write_checks import (
@@ -91,13 +91,13 @@ class Commit:
         if versions:
             store_versions(db, self.env, checks, versions)
         stored = self._store_drafts(checks, records)
-        bridge_writer = BridgeWriter(db, self.env, checks)
+        ancestry_writer = AncestryWriter(db, self.env, checks)
         # Recognised words are renewed only now, since an erasure may just have cleaned them.
         for version in versions:
             is_edit_outside_teams = version.record.item and may_become_past(version.record)
             if version.draft.same_content_as is not None or is_edit_outside_teams:
                 checks.renew_words(version.record)
-            bridge_writer.after_edit(version.record)
+            ancestry_writer.after_edit(version.record)
         self._run_transaction_callbacks(db)
         return checks, stored
 

@@ -17,7 +17,7 @@ from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import is_bridge
+from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid, cid_text
@@ -248,7 +248,7 @@ class WriteChecks:
         self, record: Record, *, use_older_keys: bool = False, readers_of: Cid | None = None
     ) -> IngestOutcome:
         """Seal and store a record that has no payload. Raises DomainError if the store refuses it."""
-        if record.kind == DROP and not is_bridge(record):
+        if record.kind == DROP and not is_ancestry_record(record):
             self._copy_inherited_page_or_words(record)
         key = self._choose_key(record, readers_of)
         scope = PUBLIC_SCOPE if key is None else key.tag

@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.relayed import KIND, carried
 from pknd.base import log
-from pknd.items.publishing.bridges import BridgeWriter, may_write_bridges
+from pknd.items.publishing.ancestry_records import AncestryWriter, may_write_ancestry_records
 from pknd.items.publishing.write_checks import UnsignedRecord, WriteChecks, retraction_draft, sign_draft
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -69,10 +69,10 @@ class RemarkRelay:
         """Prepare the next batch of comments and ratings to forward. Return the records to send to peers."""
         me = self._env.keys.author
         checks = WriteChecks(db, self._env, self._people.view)
-        if may_write_bridges(db, self._env):
+        if may_write_ancestry_records(db, self._env):
             # A comment that arrives after an edit may repeat a replaced line.
             for item in {pending.item for pending in remarks_to_relay(db, me, limit=_BATCH_SIZE)}:
-                BridgeWriter(db, self._env, checks).bridge_comments(item)
+                AncestryWriter(db, self._env, checks).write_for_comments(item)
         for pending_relay in remarks_to_relay(db, me, limit=_BATCH_SIZE):
             self._store_forwarded_remark(db, checks, pending_relay)
         for outdated_relay in outdated_relays(db, me, limit=_BATCH_SIZE):

@@ -137,7 +137,7 @@ def _load_merge_history(db: sqlite3.Connection, item: Cid, versions: Collection[
 def load_full_history(db: sqlite3.Connection, item: Cid) -> VersionHistory:
     return VersionHistory(
         [stored.record for stored in state_records_of(db, item) if stored.record.is_item],
-        drops_of(db, item, bridges=True),
+        drops_of(db, item, ancestry_records=True),
     )
 
 

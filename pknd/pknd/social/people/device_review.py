@@ -15,7 +15,7 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.device_removal import answer_records
-from pkn_protocol.records.drops import is_bridge
+from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import read_insertions
 from pkn_protocol.records.ids import Cid, DeviceId, cid_text
@@ -51,7 +51,7 @@ from pknd.storage.store.records.admission.withheld import (
 )
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
-from pknd.storage.store.records.sync.past import queue_for_bridges
+from pknd.storage.store.records.sync.past import queue_for_ancestry_records
 from pknd.storage.store.social.recovery import take_withheld_keys
 
 _MAX_TEXT_BYTES = 1024 * 1024
@@ -189,16 +189,18 @@ class Reviews:
         not_mine |= {part.id for part in parts_of(db, me, device, not_mine)}
         rows = asked_rows(db, me, device)
         kept = [read_writing(db, rows[cid]) for cid in mine - not_mine]
-        # She cannot judge a bridge, so this device writes those that her versions need anew.
-        bridges = [part for part in parts_of(db, me, device, mine - not_mine) if is_bridge(part)]
-        for bridge in bridges:
-            queue_for_bridges(db, bridge.item_id)
+        # She cannot judge an ancestry record, so this device writes those that her versions need anew.
+        ancestry_records = [
+            part for part in parts_of(db, me, device, mine - not_mine) if is_ancestry_record(part)
+        ]
+        for ancestry_record in ancestry_records:
+            queue_for_ancestry_records(db, ancestry_record.item_id)
         own_records = OwnRecords(db, self._env)
         for record in answer_records(
             key,
             device,
             mine=[record.id for writing in kept for record in (writing.record, *writing.seals)],
-            not_mine=[*not_mine, *(bridge.id for bridge in bridges)],
+            not_mine=[*not_mine, *(ancestry_record.id for ancestry_record in ancestry_records)],
             # The time tells the parts of one answer from those of another.
             time=max(self._env.now(), (removed_at(db, me, device) or 0) + 1),
         ):
@@ -330,7 +332,7 @@ def _describe_act(record: Record) -> str:
         return "edit" if record.item else f"new {record.kind}"
     if is_recognised_part(record):
         return "recognised words"
-    if is_bridge(record):
+    if is_ancestry_record(record):
         return "link between versions"
     if record.kind != PLACE:
         return _WORDS_BY_KIND.get(record.kind, record.kind)

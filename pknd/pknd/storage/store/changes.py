@@ -77,8 +77,8 @@ class Topic(IntEnum):
     """
     NOTICES = auto()
     """Another machine has moved an item that was edited on this machine."""
-    UNBRIDGED = auto()
-    """An item may need a bridge, a record that names what is past."""
+    ANCESTRY_DUE = auto()
+    """An item may need an ancestry record, a record that names what is past."""
     UNJOINED = auto()
     """An item outside teams has several present versions, and one of them is new."""
     DRAFTS = auto()
@@ -171,7 +171,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         " AND EXISTS (SELECT 1 FROM kept_copy)",
     ),
     Topic.NOTICES: ("INSERT ON unchecked_notice",),
-    Topic.UNBRIDGED: ("INSERT ON unbridged_item",),
+    Topic.ANCESTRY_DUE: ("INSERT ON unbridged_item",),
     Topic.UNJOINED: (
         "INSERT ON unjoined_item",
         "UPDATE OF is_forked ON item_state",

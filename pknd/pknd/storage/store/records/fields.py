@@ -13,7 +13,7 @@ from typing import NamedTuple
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records import copies, hidden, places
 from pkn_protocol.records.authorship import is_open_to_assistants
-from pkn_protocol.records.drops import is_bridge
+from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import BadId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
@@ -126,7 +126,7 @@ def fields_of(record: Record) -> RecordFields:
         return RecordFields(record.by, sets_trash=places.read_placement(record).trash is not None)
     if record.kind == "retraction":
         return RecordFields(record.by, sets_trash=places.read_placement(record).is_restorable)
-    return RecordFields(record.by, is_bridge=is_bridge(record))
+    return RecordFields(record.by, is_bridge=is_ancestry_record(record))
 
 
 def index_named_ids(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:

@@ -185,7 +185,10 @@ def devices_of(db: sqlite3.Connection, author: AuthorId) -> list[DeviceId]:
 
 
 def devices_without_past(db: sqlite3.Connection, me: AuthorId, this_device: DeviceId) -> list[DeviceId]:
-    """List the user's devices that have not said that they keep the past. A bridge would delete it there."""
+    """List the user's devices that have not said that they keep the past.
+
+    An ancestry record would delete it there.
+    """
     others = (device for device in devices_of(db, me) if device != this_device)
     return [device for device in others if not KEEPS_PAST.of(device).exists(db)]
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from pkn_protocol.records.drops import is_bridge
+from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
@@ -140,7 +140,7 @@ def put_withheld(db: sqlite3.Connection, writing: Writing) -> int:
         for seal_rowid, seal in enumerate(writing.seals, rowid + 1)
     ]
     insert_records(db, [row, *seal_rows])
-    is_upkeep = record.kind == "recovery" or is_bridge(record)
+    is_upkeep = record.kind == "recovery" or is_ancestry_record(record)
     item = record.item_id if record.is_item else record.item
     db.execute(
         "INSERT INTO withheld_record VALUES (?, ?, ?, ?, ?, ?)",
@@ -156,7 +156,7 @@ def _whole_of(record: Record) -> Cid | None:
     """Return the record along with which a part is deleted, such as the version of hidden comments."""
     if isinstance(record.body, Comment):
         return record.body.about if is_recognised_part(record) else None
-    return about_of(record) if record.kind == HIDDEN or is_bridge(record) else None
+    return about_of(record) if record.kind == HIDDEN or is_ancestry_record(record) else None
 
 
 def read_writing(db: sqlite3.Connection, rowid: int) -> Writing:
@@ -276,7 +276,7 @@ def _is_asked_sql(db: sqlite3.Connection, author: AuthorId) -> str:
 def parts_of(
     db: sqlite3.Connection, author: AuthorId, device: DeviceId, ids: Collection[Cid]
 ) -> list[Record]:
-    """Read the withheld hidden comments, bridges and recognised words that belong to some records."""
+    """Read the withheld hidden comments, ancestry records and recognised words of some records."""
     query = "SELECT record, part_of FROM withheld_record WHERE author = ? AND device = ?"
     rows = db.execute(query, (author, device)).fetchall()
     return [read_writing(db, rowid).record for rowid, whole in rows if whole in ids]

@@ -1,8 +1,8 @@
-"""Writing of bridges: drops that delete nothing, and name what is past (SPEC, Pages, The past).
+"""Writing of ancestry records: drops that delete nothing, and name what is past (SPEC, Pages, The past).
 
-A version names only its 16 nearest ancestors. Without a bridge, a reader who holds an older one would take it
-for current. The owner's bridges also tell later readers who owns the item, and which comments repeat a
-replaced line.
+A version names only its 16 nearest ancestors. Without an ancestry record, a reader who holds an older one
+would take it for current. The owner's ancestry records also tell later readers who owns the item, and which
+comments repeat a replaced line.
 """
 
 import sqlite3
@@ -15,7 +15,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.cbor import CidLink, Value
-from pkn_protocol.records.drops import KEPT_FIELD, in_drops
+from pkn_protocol.records.drops import ANCESTRY_FIELD, in_drops
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
@@ -34,7 +34,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import owner_of, state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.sync import bridges, past
+from pknd.storage.store.records.sync import ancestry_records, past
 from pknd.storage.store.settings import KEEPS_PAST
 from pknd.storage.store.social.people import devices_without_past
 
@@ -43,8 +43,8 @@ _MAX_COMPARED_VERSIONS = 64
 _CATCH_UP_SECONDS = 30.0
 
 
-class BridgeWriter:
-    """Writer of the bridges that are due, within one transaction."""
+class AncestryWriter:
+    """Writer of the ancestry records that are due, within one transaction."""
 
     def __init__(self, db: sqlite3.Connection, env: Environment, checks: WriteChecks) -> None:
         self._db = db
@@ -53,28 +53,28 @@ class BridgeWriter:
         self._me = env.keys.author
 
     def after_edit(self, version: Record) -> None:
-        """Write what a new own version needs. Versions get a bridge at the first edit, then at every 16th."""
+        """Write the ancestry record of a new own version: at the first edit, then at every 16th."""
         if version.item is None or not past.may_become_past(version):
             return
-        if not may_write_bridges(self._db, self._env):
-            past.queue_for_bridges(self._db, version.item)
+        if not may_write_ancestry_records(self._db, self._env):
+            past.queue_for_ancestry_records(self._db, version.item)
             return
-        self._bridge_versions(version, bridges.lost_ancestors(self._db, version))
-        self.bridge_comments(version.item)
+        self._write_for_versions(version, ancestry_records.lost_ancestors(self._db, version))
+        self.write_for_comments(version.item)
 
     def catch_up(self, item: Cid) -> None:
         """Write all that an item needs, also for edits by another device or before an upgrade."""
         for version in past.present_versions(self._db, item):
             if version.author == self._me and version.item and past.may_become_past(version):
                 ancestors = load_full_history(self._db, item).ancestors_of([version.id])
-                self._bridge_versions(version, sorted(ancestors.difference(version.replaces)))
+                self._write_for_versions(version, sorted(ancestors.difference(version.replaces)))
                 self._checks.renew_words(version)
-        self.bridge_comments(item)
+        self.write_for_comments(item)
 
-    def bridge_comments(self, item: Cid) -> None:
+    def write_for_comments(self, item: Cid) -> None:
         """Make the comments on the user's item past that repeat a replaced line."""
         db = self._db
-        if owner_of(db, item) != self._me or not (comments := bridges.present_comments(db, item)):
+        if owner_of(db, item) != self._me or not (comments := ancestry_records.present_comments(db, item)):
             return
         state = state_of(db, item)
         heads = load_versions(db, state.heads)
@@ -138,22 +138,22 @@ class BridgeWriter:
                 repeating_ids.add(comment.record.id)
         return repeating_ids
 
-    def _bridge_versions(self, version: Record, lost_ids: Sequence[Cid]) -> None:
+    def _write_for_versions(self, version: Record, lost_ids: Sequence[Cid]) -> None:
         """Name the ancestors that a version has no room for, and the first version if the user wrote it."""
         item = version.item_id
         ids = [cid for cid in lost_ids if cid != item]
         # A drop that names the first version claims the item.
         if item in (*lost_ids, *version.replaces) and owner_of(self._db, item) == self._me:
             ids.append(item)
-        ids = bridges.unbridged_among(self._db, ids, self._me)
+        ids = ancestry_records.unnamed_among(self._db, ids, self._me)
         if ids and ids != [item]:
-            # Filling the bridge spares the next edits one.
+            # Filling the ancestry record spares the next edits one.
             oldest_first = (cid for cid in reversed(version.replaces) if cid != item)
-            ids += bridges.unbridged_among(self._db, oldest_first, self._me)[: -len(ids) % REPLACES]
+            ids += ancestry_records.unnamed_among(self._db, oldest_first, self._me)[: -len(ids) % REPLACES]
         self._write(version, ids, {"about": CidLink(version.id)})
 
     def _write(self, version: Record, ids: Sequence[Cid], fields: dict[str, Value]) -> None:
-        extra = {**fields, KEPT_FIELD: True}
+        extra = {**fields, ANCESTRY_FIELD: True}
         for chunk in in_drops(ids):
             draft = UnsignedRecord(
                 DROP, version.audience, version.item_id, chunk, extra, version.expires, preconditions=()
@@ -161,7 +161,7 @@ class BridgeWriter:
             self._checks.store(sign_draft(self._env, draft))
 
 
-def may_write_bridges(db: sqlite3.Connection, env: Environment) -> bool:
+def may_write_ancestry_records(db: sqlite3.Connection, env: Environment) -> bool:
     return not devices_without_past(db, env.keys.author, env.keys.device)
 
 
@@ -172,35 +172,35 @@ def read_title_and_text(db: sqlite3.Connection, files: BlockFiles, version: Reco
     return f"{body.title}\n{body.excerpt if text is None else text}"
 
 
-async def write_queued_bridges(
+async def write_queued_ancestry_records(
     env: Environment, people: CurrentView, sync: Sync, announce: Callable[[Sequence[Record]], None]
 ) -> None:
-    """Keep writing the bridges that no edit on this device has written, until the daemon stops."""
+    """Keep writing the ancestry records that no edit on this device has written, until the daemon stops."""
 
     def is_due(db: sqlite3.Connection) -> bool:
-        return bridges.has_unbridged_items(db) and may_write_bridges(db, env)
+        return ancestry_records.has_items_lacking_ancestry(db) and may_write_ancestry_records(db, env)
 
     def write_batch(db: sqlite3.Connection) -> list[Record]:
         checks = WriteChecks(db, env, people.view)
-        writer = BridgeWriter(db, env, checks)
-        for item in bridges.take_unbridged_items(db, _BATCH_ITEMS) if is_due(db) else ():
+        writer = AncestryWriter(db, env, checks)
+        for item in ancestry_records.take_items_lacking_ancestry(db, _BATCH_ITEMS) if is_due(db) else ():
             try:
                 writer.catch_up(item)
             except ComputerRemoved:
                 raise
             except DomainError as error:
                 # One item whose readers are gone must not hold up the others.
-                log.event("bridge.not_written", LogLevel.WARNING, item=cid_text(item), error=error.code)
+                log.event("ancestry.not_written", LogLevel.WARNING, item=cid_text(item), error=error.code)
         return checks.to_announce
 
-    wakeup = env.store.changes.wakeup(Topic.UNBRIDGED, Topic.OWN_STATE)
+    wakeup = env.store.changes.wakeup(Topic.ANCESTRY_DUE, Topic.OWN_STATE)
     statement = KEEPS_PAST.of(env.keys.device)
     if not await env.store.read(statement.exists):
         # A backup has it too, so a restored home does not wait for the computer that wrote the backup.
         await env.store.write(lambda db: statement.put(db, b""))
     while True:
         if await env.store.read(is_due):
-            # Another device's bridges may be among the records that are on their way.
+            # Another device's ancestry records may be among the records that are on their way.
             await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
         while await env.store.read(is_due):
             await env.store.pause.wait()

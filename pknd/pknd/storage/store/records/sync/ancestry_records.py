@@ -1,4 +1,4 @@
-"""Lookup of the records that the user's bridges have yet to name (SPEC, Pages, The past)."""
+"""Lookup of the records that the user's ancestry records have yet to name (SPEC, Pages, The past)."""
 
 # ruff: noqa: S608 (the SQL is put together from constants)
 import sqlite3
@@ -13,12 +13,12 @@ from pknd.storage.store.records.sync.past import may_become_past_sql
 from pknd.storage.store.rows import select_in
 
 
-def has_unbridged_items(db: sqlite3.Connection) -> bool:
+def has_items_lacking_ancestry(db: sqlite3.Connection) -> bool:
     return db.execute("SELECT 1 FROM unbridged_item").fetchone() is not None
 
 
-def take_unbridged_items(db: sqlite3.Connection, limit: int) -> list[Cid]:
-    """Remove some items from the queue of those that may need a bridge, and return them."""
+def take_items_lacking_ancestry(db: sqlite3.Connection, limit: int) -> list[Cid]:
+    """Remove some items from the queue of those that may need an ancestry record, and return them."""
     query = (
         "DELETE FROM unbridged_item WHERE item IN (SELECT item FROM unbridged_item LIMIT ?) RETURNING item"
     )
@@ -40,7 +40,7 @@ def lost_ancestors(db: sqlite3.Connection, version: Record) -> list[Cid]:
     return sorted({Cid(cid) for (cid,) in rows}.difference(version.replaces))
 
 
-def unbridged_among(db: sqlite3.Connection, ids: Iterable[Cid], me: AuthorId) -> list[Cid]:
+def unnamed_among(db: sqlite3.Connection, ids: Iterable[Cid], me: AuthorId) -> list[Cid]:
     """Return those of `ids` that no drop by the user names, in their order."""
     ids = list(ids)
     rows = select_in(db, f"SELECT old, author FROM {DROPS} AND old IN", ids)
