@@ -86,7 +86,7 @@ class SearchServices:
         forwarder = Forwarder(
             env, people, network.channel, network.sync, self._unresponsive, self._go_between.forwarded_hits
         )
-        self._matchers = MatcherFactory(lambda: network.fetcher.withheld.demoted_records)
+        self._matchers = MatcherFactory(lambda: network.fetcher.undelivered.demoted_records)
         self._responder = Responder(env, people, forwarder, network.sync, self._matchers)
 
     def _create_search(self) -> None:

@@ -1,6 +1,6 @@
 """Lines about a team's items that are at risk.
 
-Such an item is on one machine only, is lost, or has not reached this machine yet. Or it is withheld: it has
+Such an item is on one machine only, is lost, or has not reached this machine yet. Or it is pending: it has
 no effect until an admin accepts it.
 """
 

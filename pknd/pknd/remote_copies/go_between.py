@@ -84,7 +84,7 @@ class GoBetween:
         is_neighbour = asker in self._people.view.neighbours
         stored = get_record(db, cid) if blocks else None
         if stored and (stored.record.is_item or stored.record.kind == "comment"):
-            if _is_withheld_copy(db, stored.record, is_for_neighbour=is_neighbour):
+            if _is_held_back_copy(db, stored.record, is_for_neighbour=is_neighbour):
                 blocks = []
             elif with_devices and is_neighbour:
                 return [*author_blocks(db, stored.record.author, with_profile=True), *blocks]
@@ -234,7 +234,7 @@ class GoBetween:
         return blocks
 
 
-def _is_withheld_copy(db: sqlite3.Connection, record: Record, *, is_for_neighbour: bool) -> bool:
+def _is_held_back_copy(db: sqlite3.Connection, record: Record, *, is_for_neighbour: bool) -> bool:
     """Tell whether a record belongs to a cached copy that the asker may not receive.
 
     Only neighbours get a copy, and none that is lapsed or reserved, unless the item was shared in public.

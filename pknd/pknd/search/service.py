@@ -125,7 +125,7 @@ class Queries:
         )
         self.further_results = FurtherResults(self._local_search, env.monotonic)
         self._get_source_devices = holders
-        self._peer_hit_merger = PeerHitMerger(env, config, people, fetcher.withheld)
+        self._peer_hit_merger = PeerHitMerger(env, config, people, fetcher.undelivered)
         self._unresponsive = unresponsive
         self._recent_hits = recent_hits
         self._before_peers = PausedQueries[tuple[QueryState, DisplayedResults]](env.monotonic)

@@ -20,7 +20,7 @@ class Contribution:
 
 @dataclass(frozen=True, slots=True)
 class CircleWork:
-    """A report on the work of a circle that is at risk, lost or withheld.
+    """A report on the work of a circle that is at risk, lost or pending.
 
     `single` lists the files and the user's own records that are known to be on only one computer. `lost`
     lists the files that no member is known to have. `withheld` lists the records of former members that
@@ -29,7 +29,7 @@ class CircleWork:
     Each list has at most 20 entries. The matching `_total` field counts all entries.
 
     `missing_texts` counts the texts that are not on this computer. `cut` says that older records were left
-    out for lack of room. `missed_erasure` says that the withheld records may have words that an admin has
+    out for lack of room. `missed_erasure` says that the pending records may have words that an admin has
     erased. Their own titles are then left out.
     """
 

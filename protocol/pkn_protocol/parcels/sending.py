@@ -54,7 +54,7 @@ class Decisions:
     """Those records of the parcels that this device holds."""
     resets: Mapping[AuthorId, int] = field(default_factory=dict)
     """The `reset` of each reader who has announced a loss."""
-    has_room_to_withhold: bool = True
+    has_room_for_pending: bool = True
     """Whether this device would still take a removed device's unlisted records."""
     without_content: frozenset[Cid] = frozenset()
     """Those of `stored` whose content this device lacks."""
@@ -83,7 +83,7 @@ class Decisions:
     def can_take(self, label: Label) -> bool:
         """Tell whether this device has the keys and the room for a removed device's missing records."""
         tags = [tag for cid, tag in label.records.items() if cid not in self.stored]
-        return all(self.has_room_to_withhold and tag in self.known_tags for tag in tags)
+        return all(self.has_room_for_pending and tag in self.known_tags for tag in tags)
 
     def lack_record(self, label: Label) -> bool:
         """Tell whether a parcel has a record that this device could read, and does not hold."""

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Retraction
 from pknd.frontends.web.settings import devices
 from pknd.storage.own_records import sign_own
 from pknd.storage.repair import repair
-from pknd.storage.store.records.admission import withheld
+from pknd.storage.store.records.admission import pending
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import Node, trust_each_other
@@ -179,7 +179,7 @@ def test_a_yes_covers_only_what_she_could_read(tmp_path):
 def test_a_flood_without_effect_is_asked_about_and_makes_room(tmp_path, monkeypatch):
     loss = Loss(tmp_path)
     desk, carla = loss.desk, loss.carla
-    monkeypatch.setattr(withheld, "MAX_WITHHELD_RECORDS", 20)
+    monkeypatch.setattr(pending, "MAX_PENDING_RECORDS", 20)
     env = loss.laptop.inside.env
     flood = [
         sign_own(env, "retraction", Retraction(), time=env.now(), item=dag_cbor_cid(bytes([number]))).block

@@ -79,7 +79,7 @@ async def test_a_text_of_another_size_than_its_record_says_is_not_kept(tmp_path:
         payload = replace(friend.text("high water"), size=4)
         await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
         await settle()
-        assert ann.daemon.network.fetcher.withheld.demoted_records
+        assert ann.daemon.network.fetcher.undelivered.demoted_records
         assert complete(ann) == []
 
 

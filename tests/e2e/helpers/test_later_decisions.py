@@ -172,7 +172,7 @@ def test_a_removed_computers_parcel_gives_the_content_of_a_known_record(friends,
 def test_a_removed_computers_parcel_gives_its_owner_the_key(friends, laptop, monkeypatch):
     server, anna, ben = friends
     # As if its recovery record had never left it.
-    monkeypatch.setattr("pknd.storage.store.social.recovery.withheld_recovery_records", lambda db, me: [])
+    monkeypatch.setattr("pknd.storage.store.social.recovery.pending_recovery_records", lambda db, me: [])
     with awake(laptop):
         laptop.publish(NOTE, "--to", "Ben")
     server.stop()

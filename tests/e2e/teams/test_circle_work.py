@@ -136,7 +136,7 @@ async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path)
             assert (await a.items.service.show(his, fetch=False, timeout_s=1)).title == "His"
             assert ("retraction", "Hers") in [(one.kind, one.title) for one in (await work(owner)).withheld]
             assert (await alerts(owner), await alerts(bruno)) == (["circle-withheld"], [])
-            await a.social.circles.accept_withheld("aero", CircleRequest((key(xenia),)))
+            await a.social.circles.accept_pending("aero", CircleRequest((key(xenia),)))
             await settle()
             assert titles(owner) == titles(bruno) == {"Spoilt", "Late"}
             assert len(rows(owner, WHOLE)) == 3

@@ -97,7 +97,7 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
         await settle()
         assert rows(anna, "SELECT id FROM record WHERE kind = 'note' AND NOT shown")
         await circles(anna).remove("aero", CircleRequest((key(bruno),)))
-        await circles(anna).accept_withheld("aero", CircleRequest((key(bruno),)))
+        await circles(anna).accept_pending("aero", CircleRequest((key(bruno),)))
         await settle()
         assert_unchanged(anna, chiara)
         assert not await anna.daemon.network.mirror.alerts()

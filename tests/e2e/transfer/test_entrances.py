@@ -61,7 +61,7 @@ SAMPLES = [
     Sample(input_rules.check_mail, "kiln.eml", str(mail("Kiln", "Close the valve.")), UNSEEN[2]),
     Sample(input_rules.check_mark, "mark.md", "---\nprivate: true\n---\nI think of leaving.", "leaving"),
     Sample(input_rules.check_saved_file, "diary.md", DIARY, "wretched"),
-    Sample(input_rules.check_withheld_parts, "a.org", "* Kiln\nHot.\n* Pay :noexport:\nOtto earns.", "Otto"),
+    Sample(input_rules.check_hidden_parts, "a.org", "* Kiln\nHot.\n* Pay :noexport:\nOtto earns.", "Otto"),
     Sample(input_rules.check_picture_folder, "shows.md", "See ![](../passport.svg)", "Nationality"),
     Sample(input_rules.check_photo_location, "photo.md", f"See ![](data:image/jpeg;base64,{PHOTO})", MAKER),
 ]

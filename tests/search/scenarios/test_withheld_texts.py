@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import did_key, raw_cid
 from pkn_protocol.records.model import Payload, Record
 from pknd.daemon import Daemon
 from pknd.network.contents.fetcher import BACKGROUND_INTERVAL_S
-from pknd.network.contents.withheld_texts import STRIKE_LIMIT
+from pknd.network.contents.undelivered_texts import STRIKE_LIMIT
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside, until

@@ -496,7 +496,7 @@ def _bind_people_routes(router: Router, services: Services) -> None:
     bind(circles.ADMIT_GUESTS, services.social.circles.admit_guests)
     bind(circles.REFUSE_GUESTS, services.social.circles.refuse_guests)
     bind(circles.END_LINKS, services.social.circles.revoke_links)
-    bind(circles.ACCEPT_IN_CIRCLE, services.social.circles.accept_withheld)
+    bind(circles.ACCEPT_IN_CIRCLE, services.social.circles.accept_pending)
     bind(circles.DELETE_CIRCLE, services.social.circles.delete)
     bind(circles.LEAVE_CIRCLE, services.social.circles.leave)
     bind(circles.SET_SEARCHES, services.social.circles.set_searches)

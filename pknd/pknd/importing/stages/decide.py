@@ -27,9 +27,9 @@ from pknd.importing.matching.item_matching import keep_current_folders, match_ex
 from pknd.importing.reporting.left_behind import (
     find_replaced_versions,
 )
-from pknd.importing.reporting.withheld import (
+from pknd.importing.reporting.restricted import (
+    restricted_file_notes,
     warn_of_uncovered_pictures,
-    withheld_file_notes,
 )
 from pknd.importing.scan import ImportScan, ScannedFile
 from pknd.importing.stages.match import MatchedFiles
@@ -96,10 +96,10 @@ class ImportPlan:
     """Files that match an existing item, but become new items since the user has not confirmed the match."""
     replaced: Mapping[int, StoredRecord]
     """The old items that end with a redirect to their file's new item."""
-    withheld: Sequence[FileNote]
+    restricted: Sequence[FileNote]
     """Notices on the files that get more readers only if the user agrees."""
     named_items: Sequence[str]
-    """The shared items that `withheld` names only this once."""
+    """The shared items that `restricted` names only this once."""
     picture_warnings: Sequence[FileNote]
     unshown: Mapping[int, UnshownFile]
     """The files to name because they hold data that pkn does not show."""
@@ -182,7 +182,7 @@ class _Planner:
             if may_lack_links(db, scan, number, plan, job.people)
         ]
         named_items = find_unnamed_items(db, scan)
-        withheld = withheld_file_notes(scan, job.people, named_items, strict=job.selection is None)
+        restricted = restricted_file_notes(scan, job.people, named_items, strict=job.selection is None)
         to_write = _select_plans(self._decisions, Action.PUBLISH)
         return ImportPlan(
             self._decisions,
@@ -193,7 +193,7 @@ class _Planner:
             continued,
             unconfirmed,
             find_replaced_versions(db, job.env.store.files, to_write, job.people),
-            withheld,
+            restricted,
             # Nobody reads the summary of a followed folder's own import.
             [] if scan.keeps_audience else list(named_items.values()),
             warn_of_uncovered_pictures(scan),

@@ -29,10 +29,10 @@ from pknd.importing.reporting.left_behind import (
     describe_left_item,
     describe_old_items,
 )
-from pknd.importing.reporting.sent_copies import sent_copy_notes
-from pknd.importing.reporting.withheld import (
+from pknd.importing.reporting.restricted import (
     narrow_audience_notes,
 )
+from pknd.importing.reporting.sent_copies import sent_copy_notes
 from pknd.importing.scan import ImportScan, describe_failure
 from pknd.importing.stages.apply import AppliedImport
 from pknd.importing.stages.decide import Action, ImportPlan
@@ -116,7 +116,7 @@ def report(
         *_describe_asides(scan, imported),
         *folder_plan.notes,
         *_scan_notices(scan, imported),
-        *plan.withheld,
+        *plan.restricted,
         *scan.notes,
         *narrow_audience_notes(scan, {**unchanged, **imported}, people),
         *(note for note in applied.notes if not _repeats_page_warning(note, plan.picture_warnings)),
@@ -146,7 +146,7 @@ def report(
         unasked=tuple(folder_plan.awaiting_consent),
         doubled=tuple(folder_plan.name_clashes),
         ignored=ignored_files(left_out),
-        withheld=tuple(note.path for note in plan.withheld),
+        withheld=tuple(note.path for note in plan.restricted),
         with_place=0 if keeps_metadata else _count_shared_geotagged_files(scan, imported),
         continued=tuple(plan.continued.values()),
         unconfirmed=tuple(plan.unconfirmed),

@@ -144,7 +144,7 @@ class MissedNotices:
             version.record for version in own_versions.values() if version.record.by == keys.device
         )
         erasure = Erasure(state, DeletionOutcome.TAKEN_BACK, signed)
-        # The notice is checked again after a comment, and once a reader's withheld edit is applied.
+        # The notice is checked again after a comment, and once a reader's pending edit is applied.
         if all(SAVED_MISSED_VERSION.of(version).exists(db) for version in own_versions):
             return _Withdrawal(erasure, [], [], []) if signed else None
         edits = MissedEdits(db, self._env, state.item, ())

@@ -227,7 +227,7 @@ def _insert_comments(shared: bytes, comments: Sequence[Insertion], media_type: s
         [(0, _comment_as_line(comment)) for _, comment in comments],
     ]
     if media_type == ORG:
-        # A withheld subtree would swallow the text below it.
+        # A hidden subtree would swallow the text below it.
         placements += [
             [(len(shared), _comment_as_line(comment)) for _, comment in comments],
             [(0, b"# " + line + b"\n") for _, comment in comments for line in comment.splitlines()],

@@ -149,7 +149,7 @@ def _choose_tags(item: Item, parsed: ParsedContent, old_text: str | None) -> tup
 def _name_after_edit(item: Item, parsed: ParsedContent) -> str | None:
     """Keep an item's file name, since any local file may supply the next version and its name is private."""
     if parsed.syntax == ORG and text_syntax(parsed.media_type, item.name) != ORG:
-        # Only the suffix keeps the withheld parts of an Org text from its readers.
+        # Only the suffix keeps the hidden parts of an Org text from its readers.
         return f"{Path(item.name or 'note').stem}.org"
     return item.name
 

@@ -97,7 +97,7 @@ class Room:
             self.current_draft.tree if self.current_draft else None,
             self._may_join,
         )
-        self._withheld_tree: StepTree | None = None
+        self._unsent_tree: StepTree | None = None
         """A draft that a newcomer may not get. A new start takes its place."""
         self._peer_draft_deadline = env.monotonic() + (
             _PEER_DRAFT_TIMEOUT_SECONDS if self._other_announcements() else 0
@@ -232,7 +232,7 @@ class Room:
     def _needs_new_draft(self) -> bool:
         if (tree := self.session.tree) is None:
             return self._env.monotonic() >= self._peer_draft_deadline or not self._other_announcements()
-        if tree is self._withheld_tree:
+        if tree is self._unsent_tree:
             return True
         is_outdated = self.page.is_ahead_of(tree) or tree.size > MAX_TREE_BYTES // 4
         return (
@@ -245,13 +245,13 @@ class Room:
         """Keep a draft with deleted words from a newcomer. The editors bring its text into a new start."""
         if self._connections[device].peer.author == self.colleagues.me.author:
             return True
-        if tree is not self._withheld_tree:
+        if tree is not self._unsent_tree:
             if not may_hold_deleted_words(tree.batches(tree.order)):
                 return True
             # Only the host is sure to have all batches. The newcomer calls it too.
             if self.session.upstream is None and self.current_draft is not None:
                 self.current_draft.was_open = True
-                self._withheld_tree = tree
+                self._unsent_tree = tree
                 self._changed.set()
         return False
 

@@ -202,8 +202,8 @@ def _find_saved_limit(db: sqlite3.Connection, content: ParsedContent, outgoing: 
     return None if is_agreed else limit
 
 
-def check_withheld_parts(given: Input, outgoing: Outgoing) -> Objection | None:
-    """Object to the parts that a file's own format withholds, if the record's format would show them."""
+def check_hidden_parts(given: Input, outgoing: Outgoing) -> Objection | None:
+    """Object to the parts that a file's own format hides, if the record's format would show them."""
     draft = outgoing.version
     if given.is_mail or not outgoing.is_made_of(given):
         return None
@@ -228,7 +228,7 @@ def check_withheld_parts(given: Input, outgoing: Outgoing) -> Objection | None:
     earlier_text = outgoing.store.read_blocking(outgoing.read_earlier_text) if shared_lines else ""
     if all(line in earlier_text for line in shared_lines):
         return None
-    return Objection(f"{given.name} has a part that is meant to be withheld", "take that part out")
+    return Objection(f"{given.name} has a part that is meant to be hidden", "take that part out")
 
 
 def check_picture_folder(given: Input, outgoing: Outgoing) -> Objection | None:
@@ -261,7 +261,7 @@ RULES: tuple[Rule, ...] = (
     check_mail,
     check_mark,
     check_saved_file,
-    check_withheld_parts,
+    check_hidden_parts,
     check_picture_folder,
     check_photo_location,
 )

@@ -217,10 +217,10 @@ def _read_personal_circles(db: sqlite3.Connection, me: AuthorId) -> Iterator[_Pe
         " ORDER BY circle, current DESC, made DESC, tag"
     )
     sets = reader_sets(db, me)
-    withheld_tags = stray_tags(db, me)
+    skipped_tags = stray_tags(db, me)
     tags_by_circle = defaultdict(list)
     for owner, circle, tag in rows:
-        if tag not in withheld_tags:
+        if tag not in skipped_tags:
             tags_by_circle[owner, circle].append(tag)
     for (owner, circle), tags in tags_by_circle.items():
         if member := only_member(circle):

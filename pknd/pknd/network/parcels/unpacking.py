@@ -136,7 +136,7 @@ async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameRe
     cover = opened.cover
     contents = await asyncio.to_thread(_sort_contents, opened, deps.env.now())
     blocks = [block for block, _ in contents.records.values()]
-    # The store withholds a removed device's own records. It introduces nobody, and gives others no key.
+    # A removed device's own records stay pending. It introduces nobody, and gives others no key.
     is_removed = await store.read(lambda db: removed_at(db, cover.author, cover.device)) is not None
     if is_removed and cover.author == deps.env.keys.author:
         await deps.sync.take_void_keys(contents.grants, contents.sealing_tags)

@@ -19,7 +19,7 @@ from pknd.search.matching.hits import LocalHit
 from pknd.search.matching.judging.comments import CommentsByItem
 from pknd.search.matching.judging.embedding import Embedding
 from pknd.search.matching.judging.ranking_context import Scoring
-from pknd.search.matching.judging.standing import NONE_WITHHELD, Standing
+from pknd.search.matching.judging.standing import NONE_UNDELIVERED, Standing
 from pknd.search.matching.parsing.compound_parts import CompoundFinder
 from pknd.search.matching.parsing.query_parsing import ParsedQuery, parse_and_expand
 from pknd.search.matching.reading.texts import TextLoader
@@ -83,7 +83,7 @@ class Matcher:
     index: IndexReader
     text_of: TextLoader
     compound_finder: CompoundFinder
-    withheld: Mapping[int, Cid]
+    undelivered: Mapping[int, Cid]
     view: PeopleView | None = None
     weights: Weights = _TEXT_ONLY_RANK_WEIGHTS
     default_lang: str = "en"
@@ -159,7 +159,7 @@ class Matcher:
             compound_scores=score_in_compounds(db, self.index, parsed_query),
         )
         standing = Standing(
-            db, self.view, self.weights, filters.now, self.withheld, with_leads=self.finds_leads
+            db, self.view, self.weights, filters.now, self.undelivered, with_leads=self.finds_leads
         )
         filters = replace(filters, leads=self.finds_leads)
         search = IndexSearch(db, self.index, scoring, standing, filters, limit, in_comments, own_index)
@@ -168,10 +168,10 @@ class Matcher:
 
 
 class MatcherFactory:
-    """Factory of matchers, with their shared caches. `withheld` lists items whose texts never arrived."""
+    """Factory of matchers, with their shared caches. `undelivered` lists items whose texts never arrived."""
 
-    def __init__(self, withheld: Callable[[], Mapping[int, Cid]] = lambda: NONE_WITHHELD) -> None:
-        self._get_withheld_records = withheld
+    def __init__(self, undelivered: Callable[[], Mapping[int, Cid]] = lambda: NONE_UNDELIVERED) -> None:
+        self._get_undelivered_records = undelivered
         self.catalogue = Catalogue()
         self.hidden_leads = HiddenLeadsCache(self.catalogue)
         self._compound_finder = CompoundFinder()
@@ -195,19 +195,19 @@ class MatcherFactory:
         def index_without_leads() -> IndexReader:
             return narrow(self.hidden_leads.index_without_leads(db, view))
 
-        withheld = self._get_withheld_records()
+        undelivered = self._get_undelivered_records()
         index = narrow(ExtendedIndex(db, index_without_leads)) if leads else index_without_leads()
         if private_items is PrivateItems.ALL:
-            excluded = self._exclusion_cache.find_excluded(db, view.search_distances, withheld)
+            excluded = self._exclusion_cache.find_excluded(db, view.search_distances, undelivered)
         else:
             whole = index if leads else narrow(IndexReader(db))
-            excluded = compute_excluded(db, self.catalogue, view.search_distances, withheld, whole.totals)
+            excluded = compute_excluded(db, self.catalogue, view.search_distances, undelivered, whole.totals)
         return Matcher(
             db,
             index,
             text_of,
             self._compound_finder,
-            withheld,
+            undelivered,
             view,
             config.rank_weights,
             config.lang,
@@ -226,6 +226,6 @@ class MatcherFactory:
             RestrictedIndex(db, subset),
             text_of,
             self._compound_finder,
-            self._get_withheld_records(),
+            self._get_undelivered_records(),
             finds_leads=leads,
         )

@@ -17,7 +17,7 @@ from pkn_protocol.search.other_forms import with_other_forms
 from pkn_protocol.search.query import Query, Term, parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.languages import STEMMERS
-from pknd.network.contents.withheld_texts import WithheldTexts
+from pknd.network.contents.undelivered_texts import UndeliveredTexts
 from pknd.search.indexing.unread_documents import is_unindexed
 from pknd.search.matching.hits import AnyHit, RankedHit, Receipt
 from pknd.search.matching.judging.coverage import HolderReport
@@ -57,12 +57,12 @@ class PeerHitMerger:
         env: Environment,
         config: ConfigFile,
         people: CurrentView,
-        withheld: WithheldTexts,
+        undelivered: UndeliveredTexts,
     ) -> None:
         self._env = env
         self._config = config
         self._people = people
-        self._withheld = withheld
+        self._undelivered = undelivered
 
     async def merge_hits(
         self, state: QueryState, hits: Sequence[PeerHit], peer: AuthorId, *, is_forwarded: bool = False
@@ -80,7 +80,7 @@ class PeerHitMerger:
             if state.received_query is state.scoring.query:
                 state.scoring.coverage.received_query = _in_all_languages(state.query)
             weights = self._config.config.rank_weights
-            standing = Standing(db, view, weights, now, self._withheld.demoted_records)
+            standing = Standing(db, view, weights, now, self._undelivered.demoted_records)
             snapshot = Snapshot(db, IndexReader(db), state.scoring, standing)
             matches = _AnswerRanker(snapshot, state, view, peer, now).rank_hits(hits_to_rank)
             return matches, apply_signals(snapshot, (state.hits_by_id() | matches).values(), LIST_SIGNALS)

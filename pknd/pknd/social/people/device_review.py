@@ -40,19 +40,19 @@ from pknd.storage.backup.words_state import unlock_author_key
 from pknd.storage.environment import Environment
 from pknd.storage.own_records import OwnRecords
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.records.admission.removed_devices import removed_at
-from pknd.storage.store.records.admission.withheld import (
+from pknd.storage.store.records.admission.pending import (
     asked_rows,
     count_asked,
-    find_withheld,
-    has_room_to_withhold,
+    find_pending,
+    has_room_for_pending,
     parts_of,
     read_writing,
 )
+from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
 from pknd.storage.store.records.sync.past import queue_for_ancestry_records
-from pknd.storage.store.social.recovery import take_withheld_keys
+from pknd.storage.store.social.recovery import take_pending_keys
 
 _MAX_TEXT_BYTES = 1024 * 1024
 _MAX_SHOWN_BYTES = 8 * _MAX_TEXT_BYTES
@@ -73,7 +73,7 @@ _WORDS_BY_KIND = {
 
 
 class Reviews:
-    """Service that lists a removed device's withheld changes, and signs the user's answers."""
+    """Service that lists a removed device's pending changes, and signs the user's answers."""
 
     def __init__(
         self,
@@ -148,12 +148,12 @@ class Reviews:
         return {device.hex(): number for (author, device), number in counts.items() if author == me}
 
     async def alerts(self) -> list[Alert]:
-        """Ask the user about her own withheld changes, and tell her of those that she holds for others."""
+        """Ask the user about her own pending changes, and tell her of those that she holds for others."""
         view = self._people.view
         alerts = []
         for (author, device), number in (await self._env.store.read(count_asked)).items():
             changes = count(number, "change")
-            has_room = await self._env.store.read(partial(has_room_to_withhold, author=author))
+            has_room = await self._env.store.read(partial(has_room_for_pending, author=author))
             ending = "" if has_room else "; there is no room for further ones until then"
             if author == view.me:
                 name = find_device((await self._devices.devices()).devices, device.hex()).name
@@ -205,7 +205,7 @@ class Reviews:
             time=max(self._env.now(), (removed_at(db, me, device) or 0) + 1),
         ):
             own_records.store(record)
-        take_withheld_keys(db, me, [key])
+        take_pending_keys(db, me, [key])
         return own_records.to_announce
 
     def _describe(self, db: sqlite3.Connection, stored: StoredRecord) -> WithheldChange:
@@ -314,7 +314,7 @@ def _is_readable(db: sqlite3.Connection, stored: StoredRecord) -> bool:
 
 def _find_record(db: sqlite3.Connection, cid: Cid) -> Record | None:
     stored = get_record(db, cid)
-    return stored.record if stored else find_withheld(db, cid)
+    return stored.record if stored else find_pending(db, cid)
 
 
 def _find_subject(db: sqlite3.Connection, record: Record) -> Record | None:

@@ -33,14 +33,14 @@ from pknd.storage.store.engine.backups import BACKUPS_FOLDER_NAME, list_backups
 from pknd.storage.store.engine.database import find_database_problem, read_database_owner, read_only_uri
 from pknd.storage.store.engine.replacement import DAMAGED_FOLDER_NAME, REVIEWED_FILE_NAME
 from pknd.storage.store.records.items.owners import DROPS
-from pknd.storage.store.records.lookup import WITHHELD
+from pknd.storage.store.records.lookup import PENDING
 
 KEPT_MS = 30 * 24 * 3_600_000
 """Time after the review in which the user can still turn to the earlier home."""
 _ROUND_SECONDS = 6 * 3600.0
 _UNREADABLE = "pkn cannot read all of it"
 _UNCHANGEABLE = "pkn cannot change it; it still has your identity's secret"
-_OTHERS_KINDS = ", ".join(f"'{kind}'" for kind in (*ITEM_KINDS, *ABOUT_KINDS, PLACE, WITHHELD))
+_OTHERS_KINDS = ", ".join(f"'{kind}'" for kind in (*ITEM_KINDS, *ABOUT_KINDS, PLACE, PENDING))
 _SELECT_WRITING = (
     "SELECT id, coalesce(item, id), author, coalesce(complete, 0) FROM record"  # noqa: S608
     f" LEFT JOIN payload ON payload.record = record.rowid WHERE (kind IN ({_OTHERS_KINDS})"

@@ -124,7 +124,7 @@ class Topic(IntEnum):
 _RECORD_TAKES_EFFECT_TRIGGERS = ("INSERT ON record", "UPDATE OF understood ON record")
 """The SQL trigger events at which a record takes effect.
 
-Most records take effect when they are inserted. A withheld record, which waits for an admin to accept it,
+Most records take effect when they are inserted. A pending record, which waits for an admin to accept it,
 takes effect by a later update.
 """
 _IS_ITEM_SQL = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"

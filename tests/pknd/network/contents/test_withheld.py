@@ -6,8 +6,8 @@ import pytest
 
 from pkn_protocol.records.ids import Cid, raw_cid
 from pkn_protocol.records.model import Payload
-from pknd.network.contents import withheld_texts
-from pknd.network.contents.withheld_texts import STRIKE_LIMIT, WithheldTexts, find_resolved_records
+from pknd.network.contents import undelivered_texts
+from pknd.network.contents.undelivered_texts import STRIKE_LIMIT, UndeliveredTexts, find_resolved_records
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.people import NOW, Person
@@ -20,7 +20,7 @@ def record(number: int) -> Cid:
 
 
 def test_it_takes_several_answers_some_time_apart() -> None:
-    asked = WithheldTexts(MINUTE)
+    asked = UndeliveredTexts(MINUTE)
     for number in range(STRIKE_LIMIT):
         assert asked.demoted_records == {}
         for later in (0.0, 1.0, MINUTE - 1):
@@ -29,7 +29,7 @@ def test_it_takes_several_answers_some_time_apart() -> None:
 
 
 def test_what_its_author_contradicts_is_withheld_at_once_and_until_it_comes() -> None:
-    asked = WithheldTexts(MINUTE)
+    asked = UndeliveredTexts(MINUTE)
     asked.record_contradiction(record(7), 70, 0.0)
     before = asked.demoted_records
     asked.forget({record(8)})
@@ -41,14 +41,14 @@ def test_what_its_author_contradicts_is_withheld_at_once_and_until_it_comes() ->
 
 
 def test_a_record_that_comes_back_in_another_row_leaves_the_old_one() -> None:
-    asked = WithheldTexts(MINUTE)
+    asked = UndeliveredTexts(MINUTE)
     asked.record_contradiction(record(7), 70, 0.0)
     asked.record_contradiction(record(7), 71, 1.0)
     assert asked.demoted_records == {71: record(7)}
 
 
 def test_a_row_that_was_given_to_another_record_is_that_ones() -> None:
-    asked = WithheldTexts(MINUTE)
+    asked = UndeliveredTexts(MINUTE)
     asked.record_contradiction(record(7), 70, 0.0)
     asked.record_contradiction(record(8), 70, 1.0)
     asked.forget({record(7)})
@@ -58,8 +58,8 @@ def test_a_row_that_was_given_to_another_record_is_that_ones() -> None:
 def test_where_there_is_no_room_only_what_was_not_asked_for_lately_makes_some(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(withheld_texts, "MAX_TRACKED_RECORDS", 3)
-    asked = WithheldTexts(MINUTE)
+    monkeypatch.setattr(undelivered_texts, "MAX_TRACKED_RECORDS", 3)
+    asked = UndeliveredTexts(MINUTE)
     # More than there is room for, in turn: they do not push each other out before any has all its rounds.
     for number in range(STRIKE_LIMIT):
         for one in range(1, 6):
@@ -68,8 +68,8 @@ def test_where_there_is_no_room_only_what_was_not_asked_for_lately_makes_some(
 
 
 def test_what_was_forgotten_for_want_of_room_begins_anew(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(withheld_texts, "MAX_TRACKED_RECORDS", 3)
-    asked = WithheldTexts(MINUTE)
+    monkeypatch.setattr(undelivered_texts, "MAX_TRACKED_RECORDS", 3)
+    asked = UndeliveredTexts(MINUTE)
     for number in range(STRIKE_LIMIT - 1):
         asked.record_absence(record(0), 9, number * MINUTE)
     for one in range(1, 4):

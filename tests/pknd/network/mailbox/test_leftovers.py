@@ -45,7 +45,7 @@ async def test_a_stop_and_an_end_name_the_work_that_waits(tmp_path: Path) -> Non
         assert (await daemon.network.mailboxes.end(CIRCLE)).undecided == HANDOVER
         assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == HANDOVER
     async with awake(anna) as daemon:
-        await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
+        await daemon.social.circles.accept_pending(CIRCLE, BRUNO)
         assert readable(anna) == {"Handover"}
         await settle(70)
         assert not rows(anna, "SELECT number FROM mailbox")
@@ -93,7 +93,7 @@ async def test_an_erased_page_beside_unread_work_is_told_until_that_is_accepted(
     await visit(bruno)
     async with awake(anna) as daemon:
         assert await alerts(daemon) == ["mailbox-keeps-erased"]
-        await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
+        await daemon.social.circles.accept_pending(CIRCLE, BRUNO)
         await settle(70)
         assert readable(anna) == {"Handover"} and not await alerts(daemon)
 
@@ -120,7 +120,7 @@ async def test_an_erasure_hides_the_title_of_a_page_that_waits(tmp_path: Path) -
         assert [change.title for change in work.withheld] == [""]
         await anna.env.store.erase_traces()
         assert not files_with(anna.env.store.home, b"About qqsesame7")
-        accepted = await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
+        accepted = await daemon.social.circles.accept_pending(CIRCLE, BRUNO)
         assert "erase the words again" in accepted.warnings[-1]
 
 
@@ -160,7 +160,7 @@ async def test_a_removed_computers_unread_work_comes_back_after_a_yes(tmp_path: 
         async with awake(anna) as daemon:
             await daemon.network.device_removal.remove_device(device, RemoveDeviceRequest())
     if not has_room:
-        with patch("pknd.storage.store.records.admission.withheld.MAX_WITHHELD_RECORDS", 0):
+        with patch("pknd.storage.store.records.admission.pending.MAX_PENDING_RECORDS", 0):
             async with awake(anna) as daemon:
                 assert not (await daemon.network.device_reviews.review(device, ReviewRequest())).records
     async with awake(anna) as daemon:

@@ -231,7 +231,7 @@ async def remove(month: Month, anna: Inside, ben: Inside, carla: Inside) -> None
         assert readable(carla) & {"New locks", "Afterthought", "Salaries"} == {"New locks"}
     async with month.day(26, anna) as daemon:
         assert not await alerts(daemon) and "Afterthought" not in titles(anna)
-        await daemon.social.circles.accept_withheld(CIRCLE, CircleRequest(("Bernhard",)))
+        await daemon.social.circles.accept_pending(CIRCLE, CircleRequest(("Bernhard",)))
 
 
 async def restore(month: Month, anna: Inside, carla: Inside, handbook: str) -> None:

@@ -113,7 +113,7 @@ async def test_a_reader_comments_and_suggests_and_no_machine_shows_their_changes
         assert not titles(farid)
         for one in (anna, dario):
             assert "circle-withheld" in [alert.code for alert in await one.daemon.frontends.report.alerts()]
-        assert "6 withheld changes" in await refused(set_role(anna, "Dario", "writer"), "unconfirmed")
+        assert "6 pending changes" in await refused(set_role(anna, "Dario", "writer"), "unconfirmed")
 
         await circles(anna).remove(CIRCLE, CircleRequest(("Dario",)))
         await settle()
@@ -137,7 +137,7 @@ async def test_an_offline_edit_waits_for_an_admin_and_a_writer_gets_everything_b
             await meet(one, anna)
         await settle()
         assert {await text_of(one.daemon, rota) for one in (anna, bruno, dario)} == {"# Rota\n\nMonday.\n"}
-        await circles(anna).accept_withheld(CIRCLE, CircleRequest(("Dario",)))
+        await circles(anna).accept_pending(CIRCLE, CircleRequest(("Dario",)))
         await settle()
         assert {await text_of(one.daemon, rota) for one in (anna, bruno, dario)} == {"# Rota\n\nFriday.\n"}
 

@@ -13,7 +13,7 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, length_code, length_of_code
-from pknd.network.contents.withheld_texts import WithheldTexts
+from pknd.network.contents.undelivered_texts import UndeliveredTexts
 from pknd.search.matching.judging.ranking_context import Scoring
 from pknd.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.search.matching.reading.texts import no_text
@@ -47,7 +47,7 @@ def answers() -> list[PeerHit]:
 async def test_while_many_answers_are_scored_others_are_served(env: Environment) -> None:
     view = PeopleView(AuthorId(env.keys.author), {}, {}, {}, {}, {}, {})
     config = ConfigFile(env.home / "config.toml", {})
-    incoming = PeerHitMerger(env, config, SimpleNamespace(view=view), WithheldTexts(1.0))
+    incoming = PeerHitMerger(env, config, SimpleNamespace(view=view), UndeliveredTexts(1.0))
     query = parse_query("boundary layer", {"en"})
     figures = Statistics(1000, 300.0, (100,) * len(query.terms))
     scoring = Scoring(ParsedQuery(query), figures, no_text)

@@ -68,7 +68,7 @@ def capture_plain(text: str, *, name: str, stem: str) -> ParsedContent:
 
 
 def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
-    """Parse an Org note. Its withheld parts may narrow its audience, but give it no title, tags or links."""
+    """Parse an Org note. Its hidden parts may narrow its audience, but give it no title, tags or links."""
     whole = _capture_markup(text, "org", name=name, stem=stem)
     visible_text = without_comments(text, ORG)
     if visible_text == text:
@@ -77,7 +77,7 @@ def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
     stricter = _choose_stricter(whole, visible)
     hidden_links = set(possible_links("\n".join(comments_in(text, ORG)))) - set(visible.links)
     return replace(
-        # A private note may be titled by its only heading, although that is withheld.
+        # A private note may be titled by its only heading, although that is hidden.
         whole if stricter.stays_private and not (visible.heading or visible.stated_title) else visible,
         text=whole.text,
         data=whole.data,
@@ -95,7 +95,7 @@ def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
 
 
 def _choose_stricter(whole: ParsedContent, visible: ParsedContent) -> ParsedContent:
-    """A withheld part may name the readers, or stand above the field that does."""
+    """A hidden part may name the readers, or stand above the field that does."""
     if whole.stays_private:
         return whole
     is_whole_unlimited = whole.audience in (None, "public")

@@ -1,4 +1,4 @@
-"""Detection and removal of hidden comments: `%%…%%` and `<!-- … -->` outside code, and what Org withholds.
+"""Detection and removal of hidden comments: `%%…%%` and `<!-- … -->` outside code, and what Org hides.
 
 Other people receive a text without these comments. See SPEC, Records, Hidden comments.
 
@@ -19,7 +19,7 @@ from itertools import accumulate
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
-from pknd.formats.capture.syntax.org import ORG, withheld_spans
+from pknd.formats.capture.syntax.org import ORG, hidden_spans
 from pknd.formats.capture.syntax.scan_cache import cached_scan
 
 MARKDOWN = "text/markdown"
@@ -74,7 +74,7 @@ Without a limit, a very long line would take quadratic time.
 def comment_spans(text: str, media_type: str | None) -> list[Span]:
     """Find where each hidden comment of a text starts and ends. `media_type` comes from `text_syntax`."""
     if media_type == ORG:
-        return cached_scan(withheld_spans, text)
+        return cached_scan(hidden_spans, text)
     if media_type not in (MARKDOWN, HTML) or not _has_comment_opener(text):
         return []
     if media_type == HTML:

@@ -1,4 +1,4 @@
-"""The parts of an Org text that its author withholds from every export, such as `:noexport:` subtrees.
+"""The parts of an Org text that its author hides from every export, such as `:noexport:` subtrees.
 
 pkn treats them as hidden comments. The text is scanned by lines, since a parser's tree has no offsets.
 """
@@ -48,19 +48,19 @@ def text_syntax(media_type: str | None, name: str | None) -> str | None:
     return ORG if media_type == "text/plain" and suffix_of(name or "") == ".org" else media_type
 
 
-def withheld_spans(text: str) -> list[Span]:
-    """Find the withheld subtrees, comments and logbooks of an Org text. Adjacent ones are joined."""
-    if not _may_withhold(text):
+def hidden_spans(text: str) -> list[Span]:
+    """Find the hidden subtrees, comments and logbooks of an Org text. Adjacent ones are joined."""
+    if not _may_hide(text):
         return []
     if "\n" not in text:
         # Emacs keeps the line ends of old Macs.
         text = text.replace("\r", "\n")
     headings = [_read_heading(match) for match in _HEADING.finditer(text)]
-    is_withheld = [False, *_flag_withheld(headings, text)]
+    is_hidden = [False, *_flag_hidden(headings, text)]
     starts = [0, *(heading.start for heading in headings)]
     spans: list[Span] = []
     # A heading ends every block, so each section is scanned by itself.
-    for start, end, is_whole in zip(starts, [*starts[1:], len(text)], is_withheld, strict=True):
+    for start, end, is_whole in zip(starts, [*starts[1:], len(text)], is_hidden, strict=True):
         for span in [(start, end)] if is_whole else _comments_in_section(text, start, end):
             if spans and spans[-1][1] == span[0]:
                 spans[-1] = (spans[-1][0], span[1])
@@ -70,15 +70,15 @@ def withheld_spans(text: str) -> list[Span]:
 
 
 def has_unselected_subtrees(text: str) -> bool:
-    """Tell whether a tag `:export:` leaves other subtrees off the page, although nothing withholds them."""
+    """Tell whether a tag `:export:` leaves other subtrees off the page, although nothing hides them."""
     if ":export:" not in text:
         return False
     headings = [_read_heading(match) for match in _HEADING.finditer(text)]
     return 0 < len(_find_selected(headings, {"export"})) < len(headings)
 
 
-def _may_withhold(text: str) -> bool:
-    """Tell quickly whether a text has any sign of a withheld part. Most notes have none."""
+def _may_hide(text: str) -> bool:
+    """Tell quickly whether a text has any sign of a hidden part. Most notes have none."""
     folded = text.casefold()
     return any(word in folded for word in _SIGNS) or _LONE_HASH.search(text) is not None
 
@@ -90,19 +90,19 @@ def _read_heading(match: re.Match[str]) -> _Heading:
     return _Heading(match.start(), len(match[1]), frozenset(tags), is_comment)
 
 
-def _flag_withheld(headings: list[_Heading], text: str) -> Iterator[bool]:
-    """Tell for each heading whether it or one of its ancestors is withheld."""
+def _flag_hidden(headings: list[_Heading], text: str) -> Iterator[bool]:
+    """Tell for each heading whether it or one of its ancestors is hidden."""
     tags = {"exclude": set(_EXCLUDE_TAGS), "select": set[str]()}
     for setting, names in _TAG_SETTING.findall(text):
         tags[setting.lower()].update(names.casefold().replace(":", " ").split())
     selected = _find_selected(headings, tags["select"])
-    withheld_level = 0
+    hidden_level = 0
     for heading in headings:
-        if not withheld_level or heading.level <= withheld_level:
+        if not hidden_level or heading.level <= hidden_level:
             is_unselected = bool(selected) and heading.start not in selected
             is_marked = heading.is_comment or not heading.tags.isdisjoint(tags["exclude"])
-            withheld_level = heading.level if is_marked or is_unselected else 0
-        yield withheld_level > 0
+            hidden_level = heading.level if is_marked or is_unselected else 0
+        yield hidden_level > 0
 
 
 def _find_selected(headings: list[_Heading], select_tags: set[str]) -> set[int]:
@@ -131,11 +131,11 @@ def _comments_in_section(text: str, offset: int, end: int) -> Iterator[Span]:
             if not (element["comment"] and _EDITOR_SETTING.match(element["rest"])):
                 yield element.span()
             continue
-        is_withheld = name in ("comment", ":logbook:") or _EXPORTS_NOTHING.search(element["rest"])
+        is_hidden = name in ("comment", ":logbook:") or _EXPORTS_NOTHING.search(element["rest"])
         last_line = ":END:" if element["drawer"] else rf"#\+end_{name}\b"
         pattern = re.compile(rf"^[ \t]*+{last_line}[^\n]*+\n?", re.IGNORECASE | re.MULTILINE)
         closing = None if name in unclosed else pattern.search(text, offset, end)
-        if is_withheld:
+        if is_hidden:
             # In doubt, an unclosed comment reaches to the next heading.
             offset = end if closing is None else closing.end()
             yield element.start(), offset

@@ -63,7 +63,7 @@ def routes() -> list[WebRoute]:
                 _show_folders,
                 plan=_plan_folder,
                 follow=_follow_folder,
-                share=_share_withheld_files,
+                share=_share_restricted_files,
                 prune=_prune_folder,
                 unfollow=_unfollow_folder,
             ),
@@ -323,7 +323,7 @@ def _read_agreed_files(fields: _Fields) -> tuple[str, ...] | None:
         raise DomainError(ErrorCode.BAD_REQUEST, "the form is damaged", "look at the plan again") from None
 
 
-async def _share_withheld_files(context: WebContext, fields: _Fields) -> dict[str, object]:
+async def _share_restricted_files(context: WebContext, fields: _Fields) -> dict[str, object]:
     """Share the ticked files of a followed folder, which pkn had held back until the user agrees."""
     # As JSON, since a form changes the line ends in a name.
     try:

@@ -128,7 +128,7 @@ async def _remove_device(request: web.Request) -> web.StreamResponse:
 
 
 async def _review_device(request: web.Request) -> web.StreamResponse:
-    """Show a removed device's withheld changes with their texts, and take the user's answers."""
+    """Show a removed device's pending changes with their texts, and take the user's answers."""
     context = request.app[CONTEXT]
     review = partial(context.network.device_reviews.review, request.match_info["device"])
     fields = await context.read_form(request) if request.method == "POST" else {}

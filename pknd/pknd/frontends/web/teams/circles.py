@@ -284,7 +284,7 @@ async def _run_action(context: WebContext, action: str, name: str, circle_reques
         "refuse": circles.refuse_guests,
         "remove": circles.remove,
         "admin": circles.promote,
-        "accept": circles.accept_withheld,
+        "accept": circles.accept_pending,
         "join": circles.join,
         "leave": circles.leave,
         "continue": circles.continue_circle,
@@ -317,7 +317,7 @@ async def _require_confirmation(
         if any(
             member.reader and member.id in circle_request.people for member in (circle.owner, *circle.members)
         ):
-            text += "; their withheld changes as a reader then count"
+            text += "; their pending changes as a reader then count"
     if circle.admin:
         raise DomainError(ErrorCode.UNCONFIRMED, text)
 

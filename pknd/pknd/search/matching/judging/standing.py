@@ -26,13 +26,13 @@ from pknd.storage.store.records.lookup import (
 )
 from pknd.storage.store.records.quotas.supplied import copy_of
 
-NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
+NONE_UNDELIVERED: Mapping[int, Cid] = MappingProxyType({})
 
 
 class Standing:
     """Judge of authors' standing in one snapshot. Without a `view` of people, all are alike.
 
-    `withheld` has the ids of the items whose authors failed to supply the text, by row number. With
+    `undelivered` has the ids of the items whose authors failed to supply the text, by row number. With
     `with_leads`, a lead's item counts as supplied by the partner who named its author.
     """
 
@@ -42,7 +42,7 @@ class Standing:
         view: PeopleView | None,
         weights: Weights,
         now: int,
-        withheld: Mapping[int, Cid] = NONE_WITHHELD,
+        undelivered: Mapping[int, Cid] = NONE_UNDELIVERED,
         *,
         with_leads: bool = True,
     ) -> None:
@@ -50,7 +50,7 @@ class Standing:
         self.view = view
         self.weights = weights
         self._now = now
-        self._withheld = withheld
+        self._undelivered = undelivered
         self._leads = view.leads if view and with_leads else {}
         self._distances = view.search_distances if view else {}
         self._trust_weights = view.weights if view else {}
@@ -69,7 +69,7 @@ class Standing:
             ),
             weight=self._trust_weights.get(record.author),
             claimed_long=self._may_be_spam(version),
-            asked_in_vain=self._is_withheld(version),
+            asked_in_vain=self._is_undelivered(version),
             kind=record.kind,
             claimed=record.time if record.dated is None else record.dated,
             received=version.received,
@@ -143,9 +143,9 @@ class Standing:
             and not (version.rowid and is_complete(self._db, version.rowid))
         )
 
-    def _is_withheld(self, version: AnyRecord) -> bool:
+    def _is_undelivered(self, version: AnyRecord) -> bool:
         if version.rowid is None:
             return False
         # The id is compared too, because SQLite reuses row numbers.
-        is_listed = self._withheld.get(version.rowid) == version.record.id
+        is_listed = self._undelivered.get(version.rowid) == version.record.id
         return is_listed and not is_complete(self._db, version.rowid)

@@ -82,22 +82,27 @@ class ExclusionCache:
         ) = None
 
     def find_excluded(
-        self, db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int] = frozenset()
+        self, db: sqlite3.Connection, near: Collection[AuthorId], undelivered: Collection[int] = frozenset()
     ) -> ExcludedDocuments | None:
         """Find the documents to exclude from ranking statistics.
 
         `near` are the people in the user's network of trust. Documents by all other authors are excluded. So
-        are the document numbers in `withheld`, whose text no peer supplies.
+        are the document numbers in `undelivered`, whose text no peer supplies.
 
         Return None if there is nothing to exclude, or if too few documents would remain.
         """
         # Compare the change counter, not the number of documents, which an edit need not change.
         change_count = index_change_count(db)
         cached = self._cached_inputs_and_result
-        if cached is not None and cached[0] is near and cached[1] is withheld and cached[2] == change_count:
+        if (
+            cached is not None
+            and cached[0] is near
+            and cached[1] is undelivered
+            and cached[2] == change_count
+        ):
             return cached[3]
-        excluded = compute_excluded(db, self._catalogue, near, withheld, partial(index_totals, db))
-        self._cached_inputs_and_result = near, withheld, change_count, excluded
+        excluded = compute_excluded(db, self._catalogue, near, undelivered, partial(index_totals, db))
+        self._cached_inputs_and_result = near, undelivered, change_count, excluded
         return excluded
 
 
@@ -105,11 +110,11 @@ def compute_excluded(
     db: sqlite3.Connection,
     catalogue: Catalogue,
     near: Collection[AuthorId],
-    withheld: Collection[int],
+    undelivered: Collection[int],
     totals: Callable[..., IndexTotals],
 ) -> ExcludedDocuments | None:
     authors = db.execute("SELECT author FROM author_total").fetchall()
-    if not withheld and all(author in near for (author,) in authors):
+    if not undelivered and all(author in near for (author,) in authors):
         return None
 
     def is_from_stranger(group: DocumentGroup) -> bool:
@@ -122,8 +127,10 @@ def compute_excluded(
     public_count = int(public.mask.sum())
     public_length = public.length
     length = public.length + sealed.length
-    withheld_rows = select_in(db, "SELECT doc, length, public FROM document WHERE doc IN", list(withheld))
-    for doc, doc_length, is_public in cast(Iterator[_Row], withheld_rows):
+    undelivered_rows = select_in(
+        db, "SELECT doc, length, public FROM document WHERE doc IN", list(undelivered)
+    )
+    for doc, doc_length, is_public in cast(Iterator[_Row], undelivered_rows):
         if not mask[doc]:
             mask[doc] = True
             length += doc_length

@@ -43,7 +43,7 @@ def confirm_switch_error(
         ]
         if new.owner in readers_of(old):
             facts.append(
-                f"{format_people(view, [new.owner], names)} is a reader now, whose withheld "
+                f"{format_people(view, [new.owner], names)} is a reader now, whose pending "
                 "changes would count"
             )
     facts.append("these admins then decide who reads all that you write there")

@@ -25,7 +25,7 @@ from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_ma
 from pknd.storage.store.records.admission.departures import remove_unlisted_effects
 from pknd.storage.store.records.admission.former_members import former_members
 from pknd.storage.store.records.admission.ingest import IngestStatus
-from pknd.storage.store.records.admission.withheld import withhold_refused
+from pknd.storage.store.records.admission.pending import store_rejected_as_pending
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.deleting.rescued_records import has_rescue_tables
 from pknd.storage.store.records.sync.deliveries import DeliveryStage
@@ -322,10 +322,10 @@ def _ingest_records(
             result.damaged_tables.add("record")
     outcomes = ingest_many(target, [arrival for arrival, _ in arrivals], now=now)
     for (arrival, content_rowid), outcome in zip(arrivals, outcomes, strict=True):
-        withheld_rowid = withhold_refused(target, arrival.record, arrival.inner, outcome, now=now)
-        if withheld_rowid or outcome.status is IngestStatus.ADDED:
+        pending_rowid = store_rejected_as_pending(target, arrival.record, arrival.inner, outcome, now=now)
+        if pending_rowid or outcome.status is IngestStatus.ADDED:
             result.records += 1
-            block_copier.copy_record_blocks(content_rowid, withheld_rowid or outcome.rowid)
+            block_copier.copy_record_blocks(content_rowid, pending_rowid or outcome.rowid)
         elif outcome.status is not IngestStatus.KNOWN:
             result.refused[arrival.record.author] += 1
 

@@ -53,7 +53,7 @@ from pknd.storage.store.records.items.own_trash import IS_WITHDRAWAL
 from pknd.storage.store.records.items.places import put_new_items
 from pknd.storage.store.records.items.states import STATE_KINDS
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE, refresh_item, refresh_stale_items
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, WITHHELD, StoredRecord, get_by_rowid
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, PENDING, StoredRecord, get_by_rowid
 from pknd.storage.store.records.sync import past
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.shared_feeds import adopt_feed_entry
@@ -274,7 +274,7 @@ _FROM_ITEMS_WITH_HISTORY = (
 )
 _MAY_BECOME_PAST = past.may_become_past_sql()
 RECOMPUTATIONS = {
-    "fields": Recomputation(f"{_ROWIDS_WHERE} kind <> '{WITHHELD}'", _refill_field_columns),
+    "fields": Recomputation(f"{_ROWIDS_WHERE} kind <> '{PENDING}'", _refill_field_columns),
     "bridges": Recomputation(f"{_ROWIDS_WHERE} kind = 'drop'", _refill_field_columns),
     "comment_links": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment'", _refill_field_columns),
     # These mark texts for the background reader.

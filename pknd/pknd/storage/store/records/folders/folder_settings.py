@@ -1,7 +1,7 @@
 """The titles of folders, and their ranks in the sort order (SPEC, Pages, The tree).
 
 Each record that sets a title or rank has its own row, and reading picks the latest by (time, id). So nothing
-needs undoing when such a record is withheld or deleted.
+needs undoing when such a record is pending or deleted.
 """
 
 import sqlite3

@@ -54,7 +54,7 @@ class CapCheck:
     def try_admit(self, record: Record, inner: Record | None = None) -> bool:
         """Tell whether a record may be stored. If so, count the record's size against its author's cap."""
         caps = self._get_author_caps(record.author)
-        # A void record is refused or withheld, and its flood must not pause the author.
+        # A void record is refused or pending, and its flood must not pause the author.
         if caps is None or self._is_void(record):
             return True
         cap_class = self._cap_class(record)

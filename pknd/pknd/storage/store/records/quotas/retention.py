@@ -9,7 +9,7 @@ from pkn_protocol.trust.quotas import floor_of as lowest_that_fits
 from pkn_protocol.values import value_class
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES
 from pknd.storage.store.records.deleting.removal import drop_payload
-from pknd.storage.store.records.lookup import WITHHELD
+from pknd.storage.store.records.lookup import PENDING
 from pknd.storage.store.records.quotas.floors import Floor, raise_author_floor
 from pknd.storage.store.records.sync.sums import quota_usage_of
 
@@ -155,7 +155,7 @@ def drop_payloads(
     """Delete the contents of other people's items, and return the bytes freed.
 
     The authors at the greatest trust distance lose their contents first. At each distance files go before
-    texts, and older items before newer ones. Short withheld texts go last, since they may be the only copies.
+    texts, and older items before newer ones. Short pending texts go last, since they may be the only copies.
 
     Stop once `surplus` bytes are free or `limit` items are done. The contents can be fetched again.
     """
@@ -164,7 +164,7 @@ def drop_payloads(
         " record.kind = ? AND size <= ? FROM payload"
         " JOIN record ON record.rowid = payload.record WHERE record.author <> ?"
         " AND EXISTS (SELECT 1 FROM block_use WHERE block_use.record = payload.record)",
-        (WITHHELD, MAX_IN_ROW_BYTES, me),
+        (PENDING, MAX_IN_ROW_BYTES, me),
     ).fetchall()
     rows.sort(key=lambda row: (row[4], -distances.get(AuthorId(row[1]), BEYOND_HORIZON), *row[2:4], row[0]))
     freed_bytes = 0

@@ -14,7 +14,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 
 
-def withheld_file_notes(
+def restricted_file_notes(
     scan: ImportScan, people: PeopleView, unnamed_items: Mapping[int, str], *, strict: bool
 ) -> list[FileNote]:
     """List notices on the files that get more readers only if the user agrees.

@@ -1,6 +1,6 @@
 """A removed device's unlisted writing, which is kept without effect until its author answers (SPEC, Removal).
 
-Such a record is summed and passed on like any other, and has its content. But its row has the kind `WITHHELD`
+Such a record is summed and passed on like any other, and has its content. But its row has the kind `PENDING`
 and is in no index, so the rest of the store sees it as deleted. To release it, the store ingests it anew.
 """
 
@@ -33,25 +33,25 @@ from pknd.storage.store.records.admission.removed_devices import (
 from pknd.storage.store.records.deleting.drops import find_forbidding_drop
 from pknd.storage.store.records.deleting.removal import drop_unused_blocks, remove_records
 from pknd.storage.store.records.deleting.retract import remark_retraction, retraction_against
-from pknd.storage.store.records.lookup import WITHHELD, decode_stored
-from pknd.storage.store.records.sync.sums import withheld_usage_of
+from pknd.storage.store.records.lookup import PENDING, decode_stored
+from pknd.storage.store.records.sync.sums import pending_usage_of
 from pknd.storage.store.settings import DEVICE
 
 _WRITING_KINDS = ITEM_KINDS | ABOUT_KINDS | {"retraction", "drop", "place", "hidden", "relayed", "recovery"}
-"""The kinds that are withheld if no removal lists them. The others give rights, and are void."""
-MAX_WITHHELD_RECORDS = 2000
-"""Limit on the withheld records that peers may bring of one author. Those that were held before all stay."""
+"""The kinds that are pending if no removal lists them. The others give rights, and are void."""
+MAX_PENDING_RECORDS = 2000
+"""Limit on the pending records that peers may bring of one author. Those that were held before all stay."""
 _UPKEEP = "upkeep"
 """The column `withheld_record.kind` of a record that pkn wrote by itself, and about which it does not ask."""
 
 _HAS_EFFECT_SQL = f"""
-withheld.kind <> '{_UPKEEP}'
-AND (withheld.kind <> 'retraction'
-    OR EXISTS (SELECT 1 FROM record WHERE item = withheld.item AND +kind NOT IN ('retraction', 'recovery'))
+pending.kind <> '{_UPKEEP}'
+AND (pending.kind <> 'retraction'
+    OR EXISTS (SELECT 1 FROM record WHERE item = pending.item AND +kind NOT IN ('retraction', 'recovery'))
     OR EXISTS (SELECT 1 FROM record LEFT JOIN withheld_record AS target ON target.record = record.rowid
-        WHERE id = withheld.item AND coalesce(target.kind, record.kind) NOT IN ('recovery', '{_UPKEEP}'))
+        WHERE id = pending.item AND coalesce(target.kind, record.kind) NOT IN ('recovery', '{_UPKEEP}'))
     OR EXISTS (SELECT 1 FROM withheld_record AS target
-        WHERE target.item = withheld.item AND target.kind NOT IN ('retraction', '{_UPKEEP}')))
+        WHERE target.item = pending.item AND target.kind NOT IN ('retraction', '{_UPKEEP}')))
 """  # noqa: S608
 """Leaves out upkeep, and retractions that would delete no writing."""
 
@@ -70,18 +70,18 @@ class Writing(NamedTuple):
         return self.seals or [self.record]
 
 
-def may_withhold(db: sqlite3.Connection, record: Record) -> bool:
+def may_be_pending(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a removed device's unlisted record is kept without effect, and not void."""
     is_writing = record.kind in _WRITING_KINDS and record.understood
     return is_writing and record.by != DEVICE.get(db) and not is_disowned(db, record)
 
 
-def has_room_to_withhold(db: sqlite3.Connection, author: AuthorId) -> bool:
-    return withheld_usage_of(db, author).records < MAX_WITHHELD_RECORDS
+def has_room_for_pending(db: sqlite3.Connection, author: AuthorId) -> bool:
+    return pending_usage_of(db, author).records < MAX_PENDING_RECORDS
 
 
-class WithholdingRoom:
-    """The room for further withheld records during one transaction, which counts each author's only once."""
+class PendingRoom:
+    """The room for further pending records during one transaction, which counts each author's only once."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
@@ -89,19 +89,19 @@ class WithholdingRoom:
 
     def try_take(self, author: AuthorId) -> bool:
         if author not in self._used:
-            self._used[author] = withheld_usage_of(self._db, author).records
+            self._used[author] = pending_usage_of(self._db, author).records
         self._used[author] += 1
-        return self._used[author] <= MAX_WITHHELD_RECORDS
+        return self._used[author] <= MAX_PENDING_RECORDS
 
 
-def withhold_refused(
+def store_rejected_as_pending(
     db: sqlite3.Connection,
     outer: Record,
     inner: Record | None,
     outcome: IngestOutcome,
     *,
     now: int,
-    room: WithholdingRoom | None = None,
+    room: PendingRoom | None = None,
 ) -> int | None:
     """Keep a record if `ingest` has refused it only for its device's removal. Return its row, or None."""
     record = inner or outer
@@ -109,7 +109,7 @@ def withhold_refused(
         record.audience
     ):
         return None
-    if is_listed_as_valid(db, record, outer.id) or not may_withhold(db, record) or _is_deleted(db, record):
+    if is_listed_as_valid(db, record, outer.id) or not may_be_pending(db, record) or _is_deleted(db, record):
         return None
     if outer.by != record.by and (is_void(db, outer) or not is_void(db, record)):
         return None
@@ -117,22 +117,22 @@ def withhold_refused(
     if db.execute(query, (outer.id,)).fetchone() is not None:
         return None
     existing = db.execute(query, (record.id,)).fetchone()
-    if existing is not None and existing[1] != WITHHELD:
+    if existing is not None and existing[1] != PENDING:
         return None  # It is valid in another seal.
     if room is not None and not room.try_take(record.author):
         return None
     if existing is None:
-        return put_withheld(db, Writing(record, [outer] if inner else [], now))
+        return put_pending(db, Writing(record, [outer] if inner else [], now))
     insert_records(db, [NewRow(next_rowid(db), outer, scope_of(outer), now, wire=True, inner=existing[0])])
     return int(existing[0])
 
 
-def put_withheld(db: sqlite3.Connection, writing: Writing) -> int:
+def put_pending(db: sqlite3.Connection, writing: Writing) -> int:
     """Store a record without effect, and return its row."""
     record = writing.record
     rowid = next_rowid(db)
     # The row gets the record's bytes and period, but none of the fields by which it could be found.
-    blank = replace(record, kind=WITHHELD, body=Unknown(), item=None, replaces=(), extra={}, understood=False)
+    blank = replace(record, kind=PENDING, body=Unknown(), item=None, replaces=(), extra={}, understood=False)
     scope = scope_of(writing.wire_records[0])
     row = NewRow(rowid, blank, scope, writing.received, wire=not writing.seals, summed_as=record)
     seal_rows = [
@@ -193,12 +193,12 @@ def drop_left_blocks(db: sqlite3.Connection, writings: Iterable[Writing]) -> Non
 
 
 def listed_rows(db: sqlite3.Connection, author: AuthorId) -> list[int]:
-    """List an author's withheld rows that a list has made valid since, oldest first."""
+    """List an author's pending rows that a list has made valid since, oldest first."""
     rows = db.execute(
         "SELECT record.rowid, device, record.id, coalesce(seal.id, record.id), coalesce(seal.signer, device)"
-        " FROM withheld_record AS withheld CROSS JOIN record ON record.rowid = withheld.record"
+        " FROM withheld_record AS pending CROSS JOIN record ON record.rowid = pending.record"
         " LEFT JOIN record AS seal ON seal.inner = record.rowid AND +seal.kind = 'sealed'"
-        " WHERE withheld.author = ? ORDER BY record.time",
+        " WHERE pending.author = ? ORDER BY record.time",
         (author,),
     ).fetchall()
     listed_ids = {device: all_listed_ids(db, author, device) for device in {row[1] for row in rows}}
@@ -212,18 +212,18 @@ def listed_rows(db: sqlite3.Connection, author: AuthorId) -> list[int]:
 
 def delete_disowned(db: sqlite3.Connection, author: AuthorId, device: DeviceId, ids: Iterable[Cid]) -> None:
     query = (
-        "SELECT record.rowid FROM record CROSS JOIN withheld_record AS withheld ON record = record.rowid"
-        " WHERE id = ? AND withheld.author = ? AND device = ?"
+        "SELECT record.rowid FROM record CROSS JOIN withheld_record AS pending ON record = record.rowid"
+        " WHERE id = ? AND pending.author = ? AND device = ?"
     )
     _erase(db, [rowid for cid in ids for (rowid,) in db.execute(query, (cid, author, device)).fetchall()])
 
 
 def delete_retracted(db: sqlite3.Connection, target: Cid) -> None:
-    """Delete the withheld records that a valid retraction or drop of the item or remark `target` forbids."""
+    """Delete the pending records that a valid retraction or drop of the item or remark `target` forbids."""
     rows = db.execute(
         "SELECT rowid, block FROM record WHERE rowid IN (SELECT record FROM withheld_record WHERE item = ?1)"
         " OR (id = ?1 AND +kind = ?2)",
-        (target, WITHHELD),
+        (target, PENDING),
     ).fetchall()
     _erase(db, [rowid for rowid, block in rows if _is_deleted(db, decode_stored(block))])
 
@@ -246,7 +246,7 @@ def count_asked(db: sqlite3.Connection) -> dict[tuple[AuthorId, DeviceId], int]:
     counts: dict[tuple[AuthorId, DeviceId], int] = {}
     for (author,) in db.execute("SELECT DISTINCT author FROM withheld_record").fetchall():
         rows = db.execute(
-            "SELECT device, count(*) FROM withheld_record AS withheld"  # noqa: S608
+            "SELECT device, count(*) FROM withheld_record AS pending"  # noqa: S608
             f" WHERE author = ? AND {_is_asked_sql(db, author)} GROUP BY device",
             (author,),
         )
@@ -257,9 +257,9 @@ def count_asked(db: sqlite3.Connection) -> dict[tuple[AuthorId, DeviceId], int]:
 def asked_rows(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> dict[Cid, int]:
     """Map the ids of the changes that `count_asked` counts to their rows, oldest first."""
     rows = db.execute(
-        "SELECT id, change.rowid FROM withheld_record AS withheld"  # noqa: S608
-        " CROSS JOIN record AS change ON change.rowid = withheld.record"
-        f" WHERE withheld.author = ? AND device = ? AND {_is_asked_sql(db, author)} ORDER BY time, id",
+        "SELECT id, change.rowid FROM withheld_record AS pending"  # noqa: S608
+        " CROSS JOIN record AS change ON change.rowid = pending.record"
+        f" WHERE pending.author = ? AND device = ? AND {_is_asked_sql(db, author)} ORDER BY time, id",
         (author, device),
     )
     return dict(rows)
@@ -267,31 +267,31 @@ def asked_rows(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> di
 
 def _is_asked_sql(db: sqlite3.Connection, author: AuthorId) -> str:
     """Select what has an effect. If the rest takes half the room, select all, since only a no frees that."""
-    query = f"SELECT count(*) FROM withheld_record AS withheld WHERE author = ? AND {_HAS_EFFECT_SQL}"  # noqa: S608
+    query = f"SELECT count(*) FROM withheld_record AS pending WHERE author = ? AND {_HAS_EFFECT_SQL}"  # noqa: S608
     [effective_count] = db.execute(query, (author,)).fetchone()
-    is_flooded = withheld_usage_of(db, author).records - effective_count > MAX_WITHHELD_RECORDS // 2
+    is_flooded = pending_usage_of(db, author).records - effective_count > MAX_PENDING_RECORDS // 2
     return "1" if is_flooded else _HAS_EFFECT_SQL
 
 
 def parts_of(
     db: sqlite3.Connection, author: AuthorId, device: DeviceId, ids: Collection[Cid]
 ) -> list[Record]:
-    """Read the withheld hidden comments, ancestry records and recognised words of some records."""
+    """Read the pending hidden comments, ancestry records and recognised words of some records."""
     query = "SELECT record, part_of FROM withheld_record WHERE author = ? AND device = ?"
     rows = db.execute(query, (author, device)).fetchall()
     return [read_writing(db, rowid).record for rowid, whole in rows if whole in ids]
 
 
-def find_withheld(db: sqlite3.Connection, cid: Cid) -> Record | None:
-    row = db.execute("SELECT block FROM record WHERE id = ? AND +kind = ?", (cid, WITHHELD)).fetchone()
+def find_pending(db: sqlite3.Connection, cid: Cid) -> Record | None:
+    row = db.execute("SELECT block FROM record WHERE id = ? AND +kind = ?", (cid, PENDING)).fetchone()
     return None if row is None else decode_stored(row[0])
 
 
-def withheld_recovery_records(db: sqlite3.Connection, author: AuthorId) -> list[Record]:
-    """List an author's withheld recovery records, in the order of their arrival."""
+def pending_recovery_records(db: sqlite3.Connection, author: AuthorId) -> list[Record]:
+    """List an author's pending recovery records, in the order of their arrival."""
     rows = db.execute(
-        "SELECT block FROM withheld_record AS withheld CROSS JOIN record ON record.rowid = withheld.record"
-        " WHERE withheld.author = ? AND withheld.kind = ? ORDER BY record.rowid",
+        "SELECT block FROM withheld_record AS pending CROSS JOIN record ON record.rowid = pending.record"
+        " WHERE pending.author = ? AND pending.kind = ? ORDER BY record.rowid",
         (author, _UPKEEP),
     )
     records = (decode_stored(block) for (block,) in rows)

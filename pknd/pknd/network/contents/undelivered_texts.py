@@ -1,7 +1,7 @@
-"""Records that search ranks lower, because their text is withheld or is not as described (SPEC, Search).
+"""Records that search ranks lower, because their text is undelivered or is not as described (SPEC, Search).
 
-A text counts as withheld if the device that signed the record denies having the text. The list is kept only
-in memory, so after a restart the texts are requested again.
+A text counts as undelivered if the device that signed the record denies having the text. The list is kept
+only in memory, so after a restart the texts are requested again.
 """
 
 import sqlite3
@@ -35,7 +35,7 @@ class _Strikes:
     updated_at: float
 
 
-class WithheldTexts:
+class UndeliveredTexts:
     """Tracker of the records whose text could not be fetched. Times are seconds of a monotonic clock.
 
     If a device denies having the same text several times within `spacing_s`, that counts as one denial.
