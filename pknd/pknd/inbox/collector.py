@@ -242,7 +242,7 @@ class NewsCollector:
                     event = event or NewsEvent(effect.move_event, arrival.author)
                 if event is not None and event.actor not in blocked_people:
                     news.append(_news_for_event(arrival, facts, event, effect))
-                if is_deletion_or_placement or arrival.is_join:
+                if is_deletion_or_placement or arrival.is_merge_version:
                     continue
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
                 reason = reason_for(facts)

@@ -68,7 +68,7 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
         if copy.was_withdrawn:
             return NewsEvent(KEPT_AFTER_WITHDRAWAL, me)
         return NewsEvent(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
-    if arrival.is_join or (stored := get_by_rowid(db, arrival.rowid)) is None:
+    if arrival.is_merge_version or (stored := get_by_rowid(db, arrival.rowid)) is None:
         return None
     record = stored.record
     state = state_of(db, arrival.item)

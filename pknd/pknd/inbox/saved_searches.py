@@ -94,13 +94,13 @@ class NewItems:
             if (
                 arrival.kind not in ITEM_KINDS
                 or not (arrival.is_head and arrival.is_shown)
-                or arrival.is_join
+                or arrival.is_merge_version
             ):
                 continue
             awaited_text_entry = awaited_text(db, arrival.rowid)
             stored = get_by_rowid(db, arrival.rowid)
             if stored and (awaited_text_entry or not arrival.is_text):
-                # A join stands in the index for the versions that it has merged.
+                # A merge version stands in the index for the versions that it has merged.
                 indexed_version = stored if stored.head else current_version(db, arrival.item) or stored
                 self._items.setdefault(arrival.rowid, _NewItem(arrival, indexed_version, awaited_text_entry))
         self._doc_rowids = {item.indexed_version.rowid for item in self._items.values()}
@@ -156,7 +156,8 @@ class NewItems:
 
         The flag is False if the search's quoted phrases could not be verified in the document's text.
         """
-        # The author is that of the arrival, which `find_matches` checks. The index may have a later join.
+        # The author is that of the arrival, which `find_matches` checks.
+        # The index may have a later merge version.
         conditions = tuple(condition for condition in watch.filters.conditions if condition.name != "author")
         item_filter = replace(watch.filters, author=None, conditions=conditions, now=now)
         item_filter = with_folder_titles(self._db, item_filter)

@@ -23,7 +23,7 @@ from pknd.items.deleting.postponed import PostponedNarrowing
 from pknd.items.deleting.rescued_words import ErasedWorkSaver
 from pknd.items.drafts.service import Drafts
 from pknd.items.drafts.sweeping import DraftSweeper
-from pknd.items.editing.joins import JoinPublisher
+from pknd.items.editing.merge_versions import MergeVersionPublisher
 from pknd.items.editing.renamed_folders import follow_renamings
 from pknd.items.editing.service import EditingService
 from pknd.items.live.colleagues import Colleagues
@@ -185,7 +185,7 @@ class ItemServices:
         network = self._network
         people = self._people
         publisher = self.publisher
-        join_publisher = JoinPublisher(env, publisher)
+        merge_version_publisher = MergeVersionPublisher(env, publisher)
         missed_notices = MissedNotices(env, publisher, self.service.erasing)
         erased_work_saver = ErasedWorkSaver(env, publisher, self.service.retracting)
         draft_sweeper = DraftSweeper(env, publisher, self.service, self.live, self.drafts)
@@ -197,7 +197,7 @@ class ItemServices:
             "audience changes": writing_loop(
                 people, partial(self.repeated_audience_changes.run, network.caught_up_with_devices)
             ),
-            "joins": writing_loop(people, partial(join_publisher.run, network.sync)),
+            "merge versions": writing_loop(people, partial(merge_version_publisher.run, network.sync)),
             "renamed folders": writing_loop(
                 people, partial(follow_renamings, env, publisher, network.sync.wait_until_caught_up)
             ),

@@ -11,7 +11,7 @@ class ContentOrigin(Enum):
     PREPARED = auto()
     """An assistant has written them, and the user sends them. They are checked like typed words."""
     MERGED = auto()
-    """They join versions that the readers have."""
+    """They merge versions that the readers have."""
     REPEATED = auto()
     """The readers have had them, perhaps in another form or with other links."""
     ERASED = auto()

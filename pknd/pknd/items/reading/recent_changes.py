@@ -304,7 +304,7 @@ def _summarise_records(
         action = ADDED
         action_records = [record for record in new_records if record.id == state.item]
     elif edits:
-        # A daemon joins two edits by itself, under its user's name.
+        # A daemon merges two edits by itself, under its user's name.
         action = EDITED
         action_records = [record for record in edits if len(record.replaces) < 2] or edits
     elif trash_records and not state.trash.heads:

@@ -79,7 +79,7 @@ class Topic(IntEnum):
     """Another machine has moved an item that was edited on this machine."""
     ANCESTRY_DUE = auto()
     """An item may need an ancestry record, a record that names what is past."""
-    UNJOINED = auto()
+    MERGE_DUE = auto()
     """An item outside teams has several present versions, and one of them is new."""
     DRAFTS = auto()
     """A draft was created or deleted, or an erasure has removed text from a draft."""
@@ -172,7 +172,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
     ),
     Topic.NOTICES: ("INSERT ON unchecked_notice",),
     Topic.ANCESTRY_DUE: ("INSERT ON unbridged_item",),
-    Topic.UNJOINED: (
+    Topic.MERGE_DUE: (
         "INSERT ON unjoined_item",
         "UPDATE OF is_forked ON item_state",
         "INSERT ON record WHEN new.item IN (SELECT item FROM unjoined_item)",

@@ -8,7 +8,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.verdicts import STILL_TRUE
-from pknd.items.editing.joins import JoinPublisher
+from pknd.items.editing.merge_versions import MergeVersionPublisher
 from tests.support.authoring import TEXT, reads, seen
 from tests.support.inside import Inside
 from tests.support.machines import befriend, meet
@@ -53,7 +53,7 @@ async def test_the_newest_writer_joins_and_another_stands_in_later(
         # Ben's edits are the newest, but he is away before he can join them.
         await meet(ben, cy)
         await ann.stop()
-        monkeypatch.setattr(JoinPublisher, "_queue_position", lambda *_, **__: None)
+        monkeypatch.setattr(MergeVersionPublisher, "_queue_position", lambda *_, **__: None)
         for item in (second, trashed):
             await fork(ben, item, HIS)
         await ben.daemon.items.service.retract(trashed, trash=True)
@@ -84,7 +84,7 @@ async def test_two_joins_of_one_conflict_come_to_rest(
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), (cy := Inside("Cy", tmp_path)).running():
         item = await page(ann, TEXT)
         await admit(ann, cy)
-        monkeypatch.setattr(JoinPublisher, "_queue_position", lambda *_, **__: None)
+        monkeypatch.setattr(MergeVersionPublisher, "_queue_position", lambda *_, **__: None)
         await fork(ann, item, TEXT.replace("daily.", "hourly.<!-- qqsecret -->"))
         await fork(ben, item, TEXT.replace("daily", "weekly"))
         await settle()

@@ -12,14 +12,14 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.rows import insert_rows
 
-IS_MERGED_BY_JOIN = (
+IS_IN_MERGE_VERSION = (
     "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
     " WHERE replaced.old = record.id AND later.head AND later.is_join)"
 )
-"""SQL condition: the version was replaced by a join that is still current.
+"""SQL condition: the version was replaced by a merge version that is still current.
 
-A join is a version that is written automatically, and only holds the merged text of concurrent versions. The
-join itself is not news, so the versions that it merged remain news.
+A merge version is written automatically, and only holds the merged text of concurrent
+versions. The merge version itself is not news, so the versions that it merged remain news.
 """
 
 
@@ -56,13 +56,13 @@ class QueuedArrival:
     audience: str | None
     is_later_version: bool
     is_head: bool
-    """Whether the version is current. Also true if a current join (see `is_join`) has merged it."""
+    """Whether the version is current. Also true if a current merge version has merged it."""
     is_shown: bool
     is_cutting: bool = False
     """Whether the item is derived from another item, as an excerpt or fork is."""
     has_mentions: bool = False
-    is_join: bool = False
-    """Whether the version is a join, which only holds the merged text of concurrent versions."""
+    is_merge_version: bool = False
+    """Whether the version is a merge version, which only holds the merged text of concurrent versions."""
     is_text: bool = False
     """Whether the record is queued a second time, because the index has now read the record's text."""
 
@@ -71,7 +71,7 @@ def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Queu
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
         "SELECT seq, record, author, kind, item, time, audience, item <> id, head OR "  # noqa: S608
-        f"{IS_MERGED_BY_JOIN}, shown,"
+        f"{IS_IN_MERGE_VERSION}, shown,"
         " is_derived, has_mentions, is_join, is_text FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),

@@ -27,7 +27,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import NewsPiece
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import (
-    IS_MERGED_BY_JOIN,
+    IS_IN_MERGE_VERSION,
     delete_arrivals,
     last_arrival_seq,
     take_arrival_seq,
@@ -61,7 +61,8 @@ _ITEMS_PER_BATCH = 500
 _MAX_VERSIONS_WITH_NEWS = 20
 """Number of an item's latest versions that keep their news entries although they were replaced.
 
-Such an entry can be shown again, after an automatic merge (a join) or the removal of a later version.
+Such an entry can be shown again, after an automatic merge or the removal of a later
+version.
 """
 _IS_QUESTION = "(record.kind = 'question' AND event IS NULL)"
 _SPEAKER = "iif(event IS NULL, record.speaker, NULL)"
@@ -78,7 +79,7 @@ The condition holds only if the entry's version is by the author who created the
 """
 # A later version counts as a change if the first was seen, or is by another author. Remarks never do.
 _IS_CHANGE = (
-    f"news.event IS NULL AND NOT {_IS_NEW_PAGE} AND (record.head OR {IS_MERGED_BY_JOIN})"  # noqa: S608
+    f"news.event IS NULL AND NOT {_IS_NEW_PAGE} AND (record.head OR {IS_IN_MERGE_VERSION})"  # noqa: S608
     " AND record.item <> record.id AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
     " ON too.record = one.rowid WHERE one.id = record.item AND one.author = record.author)"
 )
@@ -242,7 +243,7 @@ def _coalesce_edits(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
     db.executemany(
         "DELETE FROM news WHERE about = ?1 AND since NOT NULL AND seq <> (SELECT max(seq) FROM news"  # noqa: S608
         " CROSS JOIN record ON record.rowid = news.record"
-        f" WHERE about = ?1 AND since NOT NULL AND (head OR {IS_MERGED_BY_JOIN}))"
+        f" WHERE about = ?1 AND since NOT NULL AND (head OR {IS_IN_MERGE_VERSION}))"
         " AND NOT EXISTS (SELECT 1 FROM watch_match WHERE watch_match.record = news.record)",
         items,
     )
@@ -398,7 +399,7 @@ def _visibility_clause(now: int) -> tuple[str, list[object]]:
     item_is_visible, visible_item_values = _visible_item_clause(now)
     # A mention is reported only once, so its entry must outlast its version.
     other_news = (
-        f"({IS_REMARK_SQL} OR news.reason = 'mention' OR {IS_MERGED_BY_JOIN})"
+        f"({IS_REMARK_SQL} OR news.reason = 'mention' OR {IS_IN_MERGE_VERSION})"
         f" AND record.shown AND {item_is_visible}"
     )
     is_visible = f"iif(news.event IS NULL, ({item_clause}) OR ({other_news}), {_EVENT_STILL_APPLIES})"

@@ -25,7 +25,7 @@ def take_items_lacking_ancestry(db: sqlite3.Connection, limit: int) -> list[Cid]
     return [Cid(item) for (item,) in db.execute(query, (limit,)).fetchall()]
 
 
-def unjoined_items(db: sqlite3.Connection) -> list[Cid]:
+def items_to_merge(db: sqlite3.Connection) -> list[Cid]:
     """List the items outside teams that have several present versions, one of them by the user."""
     return [Cid(item) for (item,) in db.execute("SELECT item FROM unjoined_item")]
 

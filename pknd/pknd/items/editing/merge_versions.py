@@ -1,11 +1,12 @@
-"""Background task that publishes the merged text of concurrent edits as a new version, called a join.
+"""Background task that publishes the merged text of concurrent edits as a merge version.
 
 Normally each reader's machine merges the edits itself. That needs the version on which both edits are based.
-A team member who cannot decrypt old versions lacks that version, and so needs the join (SPEC, Pages,
-Merging). So does any later reader outside teams. There a join also makes the replaced versions past, and the
-owner writes one when a friend has taken a line out of her page.
+A team member who cannot decrypt old versions lacks that version, and so needs the merge version (SPEC, Pages,
+Merging). So does any later reader outside teams. There a merge version also makes the replaced versions past,
+and the owner writes one when a friend has taken a line out of her page.
 
-A join is also written where the outline has changed a merge, since earlier releases would read another text.
+A merge version is also written where the outline has changed a merge, since earlier releases would read
+another text.
 """
 
 import math
@@ -37,7 +38,7 @@ from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import gather_knowledge
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.sync.ancestry_records import unjoined_items
+from pknd.storage.store.records.sync.ancestry_records import items_to_merge
 from pknd.storage.store.records.sync.past import present_versions
 from pknd.storage.store.settings import OWNER_SQL
 
@@ -47,11 +48,11 @@ TURN_SECONDS = 5.0
 The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
 """
 _QUIET_SECONDS = 4.0
-"""Further delay outside teams, so that a run of edits gets one join, and a merge by hand comes first."""
+"""Further delay outside teams. A run of edits then gets one merge version, and a merge by hand comes first."""
 _DEBOUNCE_SECONDS = 0.5
 _SYNC_CATCH_UP_TIMEOUT_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
-_TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.UNJOINED, Topic.REMOVALS, Topic.PEOPLE)
+_TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.MERGE_DUE, Topic.REMOVALS, Topic.PEOPLE)
 
 _ReadableEpochs = Mapping[str, set[frozenset[bytes]]]
 """For each circle, what its members without access to the full history can decrypt.
@@ -60,14 +61,14 @@ Each inner set has the epochs (periods of one circle key) that one such member c
 """
 
 
-class JoinPublisher:
+class MergeVersionPublisher:
     """Background loop that publishes merged texts for members who cannot read the old versions."""
 
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
         self._settled_heads: dict[Cid, tuple[Cid, ...]] = {}
-        """For each item, the heads whose texts were found to need no join."""
+        """For each item, the heads whose texts were found to need no merge version."""
         self._publish_time_by_heads: dict[tuple[Cid, ...], float] = {}
         """For each set of concurrent versions, the time at which this device publishes their merge.
 
@@ -79,22 +80,22 @@ class JoinPublisher:
         changes = store.changes
         record_changes = changes.wakeup(*_TRIGGER_TOPICS)
         commit_wakeup = changes.wakeup(Topic.COMMITS)
-        idle_wakeup = changes.wakeup(Topic.PEOPLE, Topic.UNJOINED)
+        idle_wakeup = changes.wakeup(Topic.PEOPLE, Topic.MERGE_DUE)
         seen_change_count = -1
         items = list[Cid]()
         while True:
-            depends_on_past = bool(await store.read(unjoined_items) or self._find_readable_epochs())
+            depends_on_past = bool(await store.read(items_to_merge) or self._find_readable_epochs())
             if not depends_on_past and not await store.read(_forked_items):
                 await idle_wakeup.wait()
                 continue
             await store.pause.wait()
-            # A join, or the trash, may be among the records that are on their way.
+            # A merge version, or the trash, may be among the records that are on their way.
             await sync.wait_until_caught_up(seconds=_SYNC_CATCH_UP_TIMEOUT_SECONDS)
             count = changes.count(*_TRIGGER_TOPICS)
             readable_epochs = self._find_readable_epochs()
             if count != seen_change_count:
                 seen_change_count = count
-                items = await store.read(lambda db: list({*_forked_items(db), *unjoined_items(db)}))
+                items = await store.read(lambda db: list({*_forked_items(db), *items_to_merge(db)}))
             states = await store.read(partial(_read_states, items=items))
             await self._publish_due_merges(states, readable_epochs)
             delay = min(self._publish_time_by_heads.values(), default=math.inf) - self._env.monotonic()
@@ -158,7 +159,7 @@ class JoinPublisher:
         member_epochs = readable_epochs.get(state.circle or "", set())
         is_author = own_keys.author in authors
         if not (is_author and self._lacks_base(db, state, heads, member_epochs)):
-            # A member who can read no head must not get the past through a join.
+            # A member who can read no head must not get the past through a merge version.
             may_all_read = all(any(head.scope in epochs for head in heads) for epochs in member_epochs)
             if not (may_all_read and self._is_by_outline(db, state)):
                 return None
@@ -184,7 +185,7 @@ class JoinPublisher:
             for epochs in member_epochs
         ):
             return False
-        # Equal texts, such as two joins, merge without their bases. So joins do not trigger more joins.
+        # Equal texts, such as two merge versions, merge without their bases. So one does not trigger the next.
         files = self._env.store.files
         return len({read_text(db, files, head.record, max_bytes=MAX_SHOWN_TEXT_BYTES) for head in heads}) > 1
 
@@ -247,19 +248,21 @@ class JoinPublisher:
         except WriteConflict:
             pass  # The change of the item causes another turn.
         except DomainError as error:
-            log.event("join.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code)
+            log.event(
+                "merge_version.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code
+            )
             return False
         return True
 
 
 def _copied_fields(version: Record) -> tuple[object, ...]:
-    """Return what a join takes over beside the text, and what a friend's edit must therefore not change."""
+    """Return what a merge version takes over beside the text. A friend's edit must not change these."""
     body = body_of(version)
     return version.audience, version.expires, body.feed, body.annex, body.derived_from, body.speaker
 
 
 def _forked_items(db: sqlite3.Connection) -> list[Cid]:
-    """List the items with several heads, except other people's outside teams, which only they may join."""
+    """List the items with several heads, except other people's outside teams, which only they may merge."""
     rows = db.execute(
         "SELECT item FROM item_state INDEXED BY state_forked WHERE is_forked AND live AND NOT attached"  # noqa: S608
         f" AND (circle NOT NULL OR owner = {OWNER_SQL})"
