@@ -105,7 +105,7 @@ class Daemon:
         network = self.network
         # Before the loops, so that those that wait for peers see the first dials.
         await network.directory.load_saved_peers()
-        await network.visibility.load()
+        await network.discoverability.load()
         # It names the introducers, who would else be strangers to the first dials and callers.
         await network.reach.memory.load()
         listen_setting = await config.setting("listen")

@@ -78,7 +78,7 @@ class StatusReport(AlertList):
 
     async def exposing_defaults(self) -> tuple[OpenDefault, ...]:
         """Say where this computer is visible now only because its first start was there."""
-        ranges = self._network.visibility.chosen_unasked()
+        ranges = self._network.discoverability.chosen_unasked()
         text = f"strangers can see your name in this network ({join_with_and(ranges)}), and in no other"
         return (OpenDefault("hidden", "true", text),) if ranges else ()
 
@@ -177,7 +177,7 @@ class StatusReport(AlertList):
             removed=self._people.is_this_device_removed,
             alerts=alerts,
             defaults=await self.exposing_defaults(),
-            asks_network=bool(self._network.visibility.open_question()),
+            asks_network=bool(self._network.discoverability.open_question()),
             leads=await self._report_leads(),
             consents=tuple(self.open_consents()),
             teams_to_ask_about=await self.teams_to_ask_about(),

@@ -76,7 +76,7 @@ class FrontendServices:
         people = social.people
         # `self.services` contains these two services, so they look it up later.
         self.browser: WebInterface = WebInterface(
-            env, self._config, network.visibility, services=lambda: self.services
+            env, self._config, network.discoverability, services=lambda: self.services
         )
         self.review: SharingReview = SharingReview(
             env, people, services=lambda: self.services, on_resumed=people.changed.notify

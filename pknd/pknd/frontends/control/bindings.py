@@ -509,8 +509,8 @@ def _bind_network_routes(router: Router, services: Services) -> None:
     bind = router.bind
     bind(people.PEERS, services.network.peer_list.list_peers)
     bind(people.NETWORK, services.network.peer_list.network_status)
-    bind(visibility.VISIBILITY, services.network.visibility.describe)
-    bind(visibility.SET_VISIBILITY, services.network.visibility.choose)
+    bind(visibility.VISIBILITY, services.network.discoverability.describe)
+    bind(visibility.SET_VISIBILITY, services.network.discoverability.choose)
     bind(people.PEER, services.network.peer_list.find_peer)
     # A user who interrupts `pkn connect` wants the dialling to end.
     router.bind_untyped(people.CONNECT, services.network.peer_list.connect, shielded=False)

@@ -16,7 +16,7 @@ from pknd.frontends.services import Services
 from pknd.frontends.web.authenticator import HOST, SECRET_BYTES, Authenticator
 from pknd.frontends.web.listening import listen
 from pknd.frontends.web.phone.access import PhoneAccess
-from pknd.network.peers.visibility import Visibility
+from pknd.network.peers.discoverability import Discoverability
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import ANY_PORT
 from pknd.storage.environment import Environment
@@ -31,7 +31,11 @@ class WebInterface:
     """The web interface's server. It starts on demand, and uses the same port after a restart."""
 
     def __init__(
-        self, env: Environment, config: ConfigFile, visibility: Visibility, services: Callable[[], Services]
+        self,
+        env: Environment,
+        config: ConfigFile,
+        discoverability: Discoverability,
+        services: Callable[[], Services],
     ) -> None:
         self._env = env
         self._config = config
@@ -39,7 +43,7 @@ class WebInterface:
         self._runner: web.AppRunner | None = None
         self._context: WebContext | None = None
         self._mutation_shield = Mutations()
-        self.phones = PhoneAccess(env, config, visibility, self._phone_application)
+        self.phones = PhoneAccess(env, config, discoverability, self._phone_application)
         self._lock = asyncio.Lock()
 
     async def open(self, target: str = "/", *, any_account: bool = False) -> str:

@@ -48,7 +48,8 @@ TURN_SECONDS = 5.0
 The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
 """
 _QUIET_SECONDS = 4.0
-"""Further delay outside teams. A run of edits then gets one merge version, and a merge by hand comes first."""
+"""Further delay outside teams, so that a run of edits gets one merge version, and a manual merge
+comes first."""
 _DEBOUNCE_SECONDS = 0.5
 _SYNC_CATCH_UP_TIMEOUT_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
@@ -185,7 +186,7 @@ class MergeVersionPublisher:
             for epochs in member_epochs
         ):
             return False
-        # Equal texts, such as two merge versions, merge without their bases. So one does not trigger the next.
+        # Equal texts, such as two merge versions, merge without their bases. So none triggers the next.
         files = self._env.store.files
         return len({read_text(db, files, head.record, max_bytes=MAX_SHOWN_TEXT_BYTES) for head in heads}) > 1
 

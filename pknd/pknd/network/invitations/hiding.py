@@ -15,7 +15,7 @@ from pknd.base.version import can_prove_first
 from pknd.network.channel.connection import Access
 from pknd.network.invitations.admission import InvitationHost
 from pknd.network.invitations.joining import Joiner
-from pknd.network.peers.visibility import Visibility
+from pknd.network.peers.discoverability import Discoverability
 from pknd.network.reach.service import Reach
 from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.recovery import Recovery
@@ -38,7 +38,7 @@ class StrangerGate:
     env: Environment
     config: ConfigFile
     people: CurrentView
-    visibility: Visibility
+    discoverability: Discoverability
     host: InvitationHost
     joiner: Joiner
     changes: ChangeExchange
@@ -46,7 +46,7 @@ class StrangerGate:
     recovery: Recovery
 
     async def is_visible_to(self, host: str) -> bool:
-        return await self.visibility.confirm_visible_to(host)
+        return await self.discoverability.confirm_visible_to(host)
 
     def is_known(self, author: AuthorId | None) -> bool:
         view = self.people.view

@@ -52,10 +52,10 @@ from pknd.network.invitations.reaching import (
     passes_of,
 )
 from pknd.network.peers.dial_outcome import DIAL_ADVICE
+from pknd.network.peers.discoverability import Discoverability
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.service import PeerDirectory, join_address
-from pknd.network.peers.visibility import Visibility
 from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import full_circle_name
@@ -227,7 +227,7 @@ class Joiner:
         directory: PeerDirectory,
         discovery: LocalDiscovery,
         discovery_timer: DiscoveryTimer,
-        visibility: Visibility,
+        discoverability: Discoverability,
         is_known: Callable[[AuthorId], bool],
     ) -> None:
         self._env = env
@@ -239,7 +239,7 @@ class Joiner:
         self._peer_directory = directory
         self._discovery = discovery
         self._discovery_timer = discovery_timer
-        self._visibility = visibility
+        self._discoverability = discoverability
         self._is_known = is_known
         self.attempts: dict[int, JoinAttempt] = {}
         self._wakeup = Wakeup()
@@ -443,7 +443,7 @@ class Joiner:
             await self._end_attempt(attempt, EXPIRED_MESSAGE)
             return
         if content.kind is Kind.CIRCLE:
-            await self._visibility.refresh_if_stale()
+            await self._discoverability.refresh_if_stale()
         try:
             connection, reply = await self._ask_inviter(attempt)
         except InviterNotReached:
@@ -491,7 +491,7 @@ class Joiner:
         the caller.
         """
         is_expected = peer.was_anonymous or self._is_known(peer.author)
-        return is_expected or self._visibility.may_call_stranger(host, is_typed=True)
+        return is_expected or self._discoverability.may_call_stranger(host, is_typed=True)
 
     async def _ask_other_hosts(self, attempt: JoinAttempt) -> bool:
         """Send the join request to all connected machines, and then to the admins that their replies name.

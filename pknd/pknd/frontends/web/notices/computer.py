@@ -114,7 +114,7 @@ def _friends_notice(team: str) -> PageNotice:
 
 
 def _network_question(context: WebContext) -> list[PageNotice]:
-    network = context.network.visibility.open_question()
+    network = context.network.discoverability.open_question()
     if network is None:
         return []
     question = QUESTION.format(network.addresses)

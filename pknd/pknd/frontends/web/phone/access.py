@@ -22,8 +22,8 @@ from pknd.frontends.web.authenticator import HOST
 from pknd.frontends.web.listening import listen
 from pknd.frontends.web.phone.certificate import ensure_certificate
 from pknd.frontends.web.phone.paired import PAIRING_CODE_SECONDS, PairedBrowsers
+from pknd.network.peers.discoverability import Discoverability
 from pknd.network.peers.interfaces import list_adapters
-from pknd.network.peers.visibility import Visibility
 from pknd.network.port_mapping.router import default_route
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -39,12 +39,12 @@ class PhoneAccess:
         self,
         env: Environment,
         config: ConfigFile,
-        visibility: Visibility,
+        discoverability: Discoverability,
         make_app: Callable[[], Awaitable[web.Application]],
     ) -> None:
         self._env = env
         self._config = config
-        self._visibility = visibility
+        self._discoverability = discoverability
         self._make_app = make_app
         self._pairing_networks: set[str] = set()
         """The networks that this machine was in when the pairing code was made."""
@@ -97,8 +97,8 @@ class PhoneAccess:
             )
         async with self._lock:
             fingerprint = await self._serve(hosts, [self.paired.port or PHONE_PORT, 0])
-            await self._visibility.refresh()
-            self._pairing_networks = self._visibility.present_ids()
+            await self._discoverability.refresh()
+            self._pairing_networks = self._discoverability.present_ids()
             code, expires = self.paired.new_code()
             url, *other_urls = (
                 f"{site}/pair/{code}"
@@ -166,15 +166,15 @@ class PhoneAccess:
 
     def network_at(self, own_address: str) -> str:
         """Return the id of the network in which this machine has an address, or "" if there is none."""
-        network = self._visibility.network_of(own_address)
+        network = self._discoverability.network_of(own_address)
         return "" if network is None else network.id
 
     def _answers(self, caller: str, dialled: str) -> bool:
         """Answer this computer and the way to `outer_address`, and where the user is visible or pairs."""
-        if is_loopback(caller) or self._visibility.is_visible_to(caller):
+        if is_loopback(caller) or self._discoverability.is_visible_to(caller):
             return True
         # A helper stays where it is. A VPN has no default route here, unlike a café.
-        local = self._visibility.network_of(dialled)
+        local = self._discoverability.network_of(dialled)
         if self.outer_address and (self._config.config.helper or (local and not local.router)):
             return True
         network = self.network_at(dialled)

@@ -85,7 +85,7 @@ async def _show_settings(request: web.Request) -> web.StreamResponse:
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
         firewall=firewall,
-        visibility=await services.network.visibility.describe(),
+        discoverability=await services.network.discoverability.describe(),
         temporary_choice=TEMPORARY,
         notices=await _gather_notices(context, status, firewall),
         undelivered=await services.network.deliveries.undelivered(),
@@ -158,7 +158,7 @@ async def _choose_networks(request: web.Request) -> web.StreamResponse:
     fields = await context.read_form(request)
     is_on = "on" in fields
     network = form_field(fields, "on" if is_on else "off")
-    await context.network.visibility.choose(VisibilityRequest(is_on, (network,)))
+    await context.network.discoverability.choose(VisibilityRequest(is_on, (network,)))
     return redirect_to(_PLACES_AFTER_CHOICE.get(form_field(fields, "back"), "/"))
 
 

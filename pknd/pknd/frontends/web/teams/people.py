@@ -81,7 +81,7 @@ async def _show_people(request: web.Request) -> web.StreamResponse:
         newest=await newest_notes(context, await recent_friends(context, known_people)),
         people=people,
         network=network,
-        offered_networks=(await context.network.visibility.describe()).offered
+        offered_networks=(await context.network.discoverability.describe()).offered
         if network.unknown_nearby
         else (),
         addresses=[address for address in network.listen if not is_loopback(parse_address(address)[0])],

@@ -25,7 +25,7 @@ _FRESH_SECONDS = 1.0
 """Time for which a reading of the networks serves further strangers. Some systems run programs for it."""
 
 
-class Visibility:
+class Discoverability:
     """Service that remembers the user's chosen networks, and says whether an address lies in one.
 
     `stranger_hosts` lists the unknown computers that announce themselves. `on_change` is awaited when this
