@@ -20,7 +20,7 @@ from pknd.base.errors import ComputerRemoved, DomainError
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.admission.ingest import IngestOutcome, IngestStatus, ingest
-from pknd.storage.store.records.admission.refusals import DEVICE_REMOVED
+from pknd.storage.store.records.admission.rejections import DEVICE_REMOVED
 from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.records.items.own_trash import is_of_withdrawn_item
 

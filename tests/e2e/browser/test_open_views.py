@@ -55,7 +55,7 @@ def test_a_refused_comment_outlasts_a_reload_until_it_is_sent(chromium: Browser,
         too_long = "balsa " * 12_000
         field.fill(too_long)
         send.click()
-        expect(page.locator("#answer .refusal")).to_be_visible()
+        expect(page.locator("#answer .form-error")).to_be_visible()
         page.wait_for_load_state()
         field.press("End")
         field.press("x")
@@ -64,7 +64,7 @@ def test_a_refused_comment_outlasts_a_reload_until_it_is_sent(chromium: Browser,
         expect(field).to_have_value(too_long)
 
         send.click()
-        expect(page.locator("#answer .refusal")).to_be_visible()
+        expect(page.locator("#answer .form-error")).to_be_visible()
         page.wait_for_load_state()
         field.fill("Use balsa.")
         send.click()
@@ -84,7 +84,7 @@ def test_a_part_follows_its_state_again_once_its_refusal_is_closed(chromium: Bro
             name = page.get_by_role("textbox", name="Their name for all in the team")
             name.fill("a/b")
             name.press("Enter")
-            expect(page.locator(":popover-open .refusal")).to_be_visible()
+            expect(page.locator(":popover-open .form-error")).to_be_visible()
             page.locator(":popover-open").get_by_role("button", name="Cancel").click()
             page.get_by_role("heading", name="2 members").click()
             anna.pkn("circle", "remove", "aero", ben.id, "--yes")

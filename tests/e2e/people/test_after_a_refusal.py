@@ -361,7 +361,9 @@ def known_addresses(person):
 
 
 def warnings_of_shutdown(person):
-    return " ".join(Background.current().run(person.inside.daemon.network.refusals.drain_before_shutdown()))
+    return " ".join(
+        Background.current().run(person.inside.daemon.network.revocations.drain_before_shutdown())
+    )
 
 
 @pytest.mark.parametrize("act", [("block", "--yes"), ("untrust",)], ids=lambda act: act[0])

@@ -138,7 +138,10 @@ def _bind_daemon_routes(router: Router, services: Services) -> None:
         try:
             network = services.network
             undelivered = await network.deliveries.drain_before_shutdown()
-            warnings = (*await network.refusals.drain_before_shutdown(), *network.mailboxes.list_problems())
+            warnings = (
+                *await network.revocations.drain_before_shutdown(),
+                *network.mailboxes.list_problems(),
+            )
             return status.Stopping(True, os.getpid(), undelivered, warnings)
         finally:
             services.stop()

@@ -5,7 +5,7 @@ from aiohttp.typedefs import Handler
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.refusals import TOKEN_FIELD, TYPED_FIELDS
+from pknd.frontends.web.common.form_errors import TOKEN_FIELD, TYPED_FIELDS
 from pknd.frontends.web.context import CONTEXT, COOKIE, form_field
 from pknd.frontends.web.routing import ROUTES
 from pknd.items.publishing.consent import Consent, current_consent, with_consent

@@ -56,6 +56,7 @@ from pknd.frontends.web import static_files
 from pknd.frontends.web.authenticator import Authenticator
 from pknd.frontends.web.common import icons
 from pknd.frontends.web.common.advice import StepLink, link_for_hint
+from pknd.frontends.web.common.form_errors import TOKEN_FIELD, FormError, show_form_error
 from pknd.frontends.web.common.mentions import link_mentions
 from pknd.frontends.web.common.named_readers import (
     list_reader_choices,
@@ -64,7 +65,6 @@ from pknd.frontends.web.common.named_readers import (
 )
 from pknd.frontends.web.common.names import list_names, mark_name, split_code_spans
 from pknd.frontends.web.common.pending import PendingFiles
-from pknd.frontends.web.common.refusals import TOKEN_FIELD, Refusal, show_refusal
 from pknd.frontends.web.common.relationships import describe_missing_trust, describe_step, reader_words
 from pknd.frontends.web.common.words import (
     BUILTIN_AUDIENCES,
@@ -353,7 +353,7 @@ class WebContext:
         self.widened_searches = TTLCache[str, None, int](_MAX_WIDENED_SEARCHES, _WIDENING_MS, now)
         """Digests of the searches that the user has just sent further than the setting `search_scope`."""
         self._flash_messages_by_cookie: dict[str, dict[str, Any]] = {}
-        self._refusals_by_view: dict[tuple[str, str], Refusal] = {}
+        self._form_errors_by_view: dict[tuple[str, str], FormError] = {}
         self._cached_people: tuple[int, KnownPeople] | None = None
         self._templates = _TemplateEnvironment(
             loader=PackageLoader("pknd.frontends.web"),
@@ -595,15 +595,15 @@ class WebContext:
 
         The variable `trouble` is the error of the form that the request has sent. It stands beside its field.
         """
-        refusal = None
+        form_error = None
         if (
             request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate"
             or IN_PLACE_HEADER in request.headers
         ):
             context["saved"] = self._flash_messages_by_cookie.pop(request.get(COOKIE, ""), None)
-            refusal = self.take_refusal(request)
+            form_error = self.take_form_error(request)
         if error := context.get("trouble"):
-            refusal = Refusal(request.path, request.get(SENT_FIELDS, MultiDict()), error.body(), error)
+            form_error = FormError(request.path, request.get(SENT_FIELDS, MultiDict()), error.body(), error)
         if "Sec-Fetch-Mode" in request.headers:
             # The random suffix distinguishes this view's forms from all others (sent_forms.py).
             context["token"] = (
@@ -611,17 +611,19 @@ class WebContext:
             )
         request[RENDERED_TEMPLATE] = template, context
         text = self.render_text(request, template, **context)
-        if refusal is not None:
-            text = show_refusal(text, request.path, refusal, partial(self._render_alert, request, refusal))
+        if form_error is not None:
+            text = show_form_error(
+                text, request.path, form_error, partial(self._render_alert, request, form_error)
+            )
         return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
 
-    def _render_alert(self, request: web.Request, refusal: Refusal, label: str, typed: list[str]) -> str:
+    def _render_alert(self, request: web.Request, form_error: FormError, label: str, typed: list[str]) -> str:
         return self.render_text(
             request,
-            "refusal.html",
-            error=refusal.error,
-            bad_value=refusal.cause if isinstance(refusal.cause, BadValue) else None,
-            way=_find_next_step(request, refusal.error.hint),
+            "form_error.html",
+            error=form_error.error,
+            bad_value=form_error.cause if isinstance(form_error.cause, BadValue) else None,
+            way=_find_next_step(request, form_error.error.hint),
             label=label,
             typed=typed,
         )
@@ -650,25 +652,25 @@ class WebContext:
         request[WARNINGS] = warnings
         return redirect_to(address)
 
-    def return_form(self, request: web.Request, address: str, refusal: Refusal) -> web.Response:
+    def return_form(self, request: web.Request, address: str, form_error: FormError) -> web.Response:
         """Redirect to the view that a form came from, which then shows the refused form once."""
-        self.keep_refusal(request, address, refusal)
+        self.keep_form_error(request, address, form_error)
         return redirect_to(address)
 
-    def keep_refusal(self, request: web.Request, address: str, refusal: Refusal) -> None:
+    def keep_form_error(self, request: web.Request, address: str, form_error: FormError) -> None:
         """Keep a refused form for a short time, for this browser's next view of an address."""
         key = _identify_view(request, address)
-        self._refusals_by_view[key] = refusal
+        self._form_errors_by_view[key] = form_error
 
         def expire() -> None:
-            if self._refusals_by_view.get(key) is refusal:
-                del self._refusals_by_view[key]
+            if self._form_errors_by_view.get(key) is form_error:
+                del self._form_errors_by_view[key]
 
         asyncio.get_running_loop().call_later(VIEW_TTL_SECONDS, expire)
 
-    def take_refusal(self, request: web.Request) -> Refusal | None:
+    def take_form_error(self, request: web.Request) -> FormError | None:
         """Remove and return the refused form that waits for the requested view."""
-        return self._refusals_by_view.pop(_identify_view(request, request.raw_path), None)
+        return self._form_errors_by_view.pop(_identify_view(request, request.raw_path), None)
 
     def render_not_admitted(self, request: web.Request) -> web.Response:
         """Render the 403 view for a browser that was not admitted."""

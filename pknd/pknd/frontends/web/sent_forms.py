@@ -20,8 +20,8 @@ from yarl import URL
 from pknd.base.errors import DomainError
 from pknd.frontends.control.mutations import Mutations
 from pknd.frontends.control.replies import Handler, explain_error, is_disconnection
+from pknd.frontends.web.common.form_errors import TOKEN_FIELD, FormError
 from pknd.frontends.web.common.large_files import read_form_start
-from pknd.frontends.web.common.refusals import TOKEN_FIELD, Refusal
 from pknd.frontends.web.context import (
     COOKIE,
     RENDERED_TEMPLATE,
@@ -95,8 +95,8 @@ class FormDeduplicator:
             response = await handler(request)
             # The view of a refused form may lead elsewhere by now, and the error must not get lost.
             address = response.headers.get("Location")
-            if address and (waiting := self._context.take_refusal(request)):
-                self._context.keep_refusal(request, address, waiting)
+            if address and (waiting := self._context.take_form_error(request)):
+                self._context.keep_form_error(request, address, waiting)
             return response
         view = self._find_view_of_form(request)
         if view is not None:
@@ -110,8 +110,8 @@ class FormDeduplicator:
                 raise
             # The handler may have failed before it read the form. A foreign token gets no form back.
             await self._context.read_form(request)
-            refusal = Refusal(request.path, request[SENT_FIELDS], explain_error(error, request), error)
-            return self._context.return_form(request, view, refusal)
+            form_error = FormError(request.path, request[SENT_FIELDS], explain_error(error, request), error)
+            return self._context.return_form(request, view, form_error)
 
     def _find_view_of_form(self, request: web.Request) -> str | None:
         """Return the address of the view that a form came from.

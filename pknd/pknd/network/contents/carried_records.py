@@ -15,7 +15,7 @@ from pknd.storage.store.contents.blocks import get_block, put_payloads
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.admission.ingest import scope_of
-from pknd.storage.store.records.admission.refusals import refusal_if_retracted
+from pknd.storage.store.records.admission.rejections import rejection_if_retracted
 from pknd.storage.store.records.lookup import StoredRecord, current_record, get_by_rowid
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.circles import epoch_of
@@ -83,7 +83,7 @@ def find_erased_records(db: sqlite3.Connection, records: CarriedRecords) -> list
         with suppress(ValueError):  # An invalid record stays missing.
             outer = decode_record(block)
             epoch = epoch_of(db, scope_of(outer))
-            if epoch and refusal_if_retracted(db, outer, open_sealed(outer, epoch.key)):
+            if epoch and rejection_if_retracted(db, outer, open_sealed(outer, epoch.key)):
                 erased.append(cid)
     db.execute("ROLLBACK TO asking")
     db.execute("RELEASE asking")

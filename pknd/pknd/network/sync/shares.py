@@ -71,7 +71,7 @@ class DiskShares:
     Above a quota, an author's oldest records are deleted. Above a cap, the author's new records are refused.
 
     An author who exceeds a cap is also paused: their records are no longer requested. Without the pause,
-    every sync would fetch the refused records again, and thousands of refusals close a connection.
+    every sync would fetch the rejected records again, and thousands of rejections close a connection.
     """
 
     def __init__(self, people: CurrentView, max_disk: Callable[[], int], now: Callable[[], int]) -> None:

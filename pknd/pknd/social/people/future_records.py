@@ -35,7 +35,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
 from pknd.storage.own_records import OwnRecords, RecordRefused, sign_own
 from pknd.storage.store.records.admission.former_members import DELETING_KINDS
-from pknd.storage.store.records.admission.refusals import CORRECTED_KINDS
+from pknd.storage.store.records.admission.rejections import CORRECTED_KINDS
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.deleting.retract import undo_retraction
 from pknd.storage.store.records.lookup import (

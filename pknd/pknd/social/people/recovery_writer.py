@@ -114,7 +114,7 @@ class RecoveryWriter:
         self._announce(await self._env.store.write(self._write_state))
 
     async def _wait_unless_urgent(self, seconds: float) -> None:
-        """Wait for `seconds`, but return early if a new key or a refusal must be saved at once."""
+        """Wait for `seconds`, but return early if a new key or a revocation must be saved at once."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while await self._env.store.read(lambda db: self._seconds_until_due(db, False)) != 0:
@@ -136,7 +136,7 @@ class RecoveryWriter:
         digest = _state_digest(own_state(db, me))
         written_digest = OWN_STATE.get(db)
         if written_digest is None or written_digest[:KEY_BYTES] != digest[:KEY_BYTES]:
-            # Without its key a sealed publication can never be read again. Without a refusal, the
+            # Without its key a sealed publication can never be read again. Without a revocation, the
             # user's other computers go on sharing.
             return 0.0
         recent_records = db.execute(
@@ -200,8 +200,10 @@ def is_state_backed_up(db: sqlite3.Connection, me: AuthorId) -> bool:
 
 
 def _state_digest(state: SelfState) -> bytes:
-    """Return a hash of the user's keys and refusals, followed by a hash of all their trust and petnames."""
-    refusals = [person.author + person.trust.encode() for person in state.people if person.trust != TRUSTED]
-    keys = encode([*(epoch.secret + epoch.readers for epoch in state.epochs), *refusals])
+    """Return a hash of the user's keys and revocations, and then a hash of all their trust and petnames."""
+    revocations = [
+        person.author + person.trust.encode() for person in state.people if person.trust != TRUSTED
+    ]
+    keys = encode([*(epoch.secret + epoch.readers for epoch in state.epochs), *revocations])
     people = encode([[person.author, person.trust, person.petname or ""] for person in state.people])
     return b"".join(blake2b(part, digest_size=KEY_BYTES).digest() for part in (keys, people))

@@ -75,7 +75,7 @@ from pknd.storage.store.social.people import (
     withdraw_opinion,
 )
 from pknd.storage.store.social.reader_sets import end_set_epochs
-from pknd.storage.store.social.refusals import note_refusal
+from pknd.storage.store.social.revocations import note_revocation
 
 
 class People:
@@ -348,7 +348,7 @@ class People:
             )
         await self.changed.notify()
         if old_key is not None:
-            await self.note_refusal()
+            await self.note_revocation()
         return await self._describe(author)
 
     async def untrust(self, ref: str) -> Person:
@@ -365,16 +365,16 @@ class People:
         was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, withdraw_trust)
         await self.refresh()
         await self.changed.notify()
-        await self.note_refusal()
+        await self.note_revocation()
         warnings = await self._warn_unheard(self.view.trusted if was_vouch_withdrawn else (), "this")
         return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn, warnings=warnings)
 
     async def _warn_unheard(self, people: Iterable[AuthorId], event: str) -> tuple[str, ...]:
         return (await self._env.store.read(read_due_upgrades)).warn_unheard(self.view, people, event)
 
-    async def note_refusal(self) -> None:
+    async def note_revocation(self) -> None:
         """Note a block, an untrust or a device's removal, so that a shutdown can tell whether it has left."""
-        await self._write_or_wait_for_room(lambda db: note_refusal(db, self._env.now()))
+        await self._write_or_wait_for_room(lambda db: note_revocation(db, self._env.now()))
 
     def _withdraw_trust(self, db: sqlite3.Connection, author: AuthorId) -> None:
         remember_acquaintances(db, acquaintances(db, self.view.me))
@@ -428,7 +428,7 @@ class People:
 
         was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, store_block)
         await self.on_circles_changed(grants)
-        await self.note_refusal()
+        await self.note_revocation()
         teams_after = common_teams(self.view, author)
         teams_left = [team for circle, team in teams_before.items() if circle not in teams_after]
         # Others learn only of the block's effects: a removal from a team, and the end of a vouch.

@@ -12,7 +12,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.frontends import web
-from pknd.frontends.web.common.refusals import Refusal, show_refusal
+from pknd.frontends.web.common.form_errors import FormError, show_form_error
 from tests.support.inside import Inside
 from tests.support.machines import befriend
 from tests.support.page import Browser, browser_of, published
@@ -118,7 +118,9 @@ async def test_a_setting_is_refused_in_its_own_words_and_can_be_emptied(browser:
     assert form_of(view, "reach").fields["reach"] == "off"
     for typed in ("5 GB", ""):
         view = await send(browser, form_of(view, "max_disk"), max_disk=typed)
-        assert not view.xpath("//*[@id='refusal']") and form_of(view, "max_disk").fields["max_disk"] == typed
+        assert (
+            not view.xpath("//*[@id='form-error']") and form_of(view, "max_disk").fields["max_disk"] == typed
+        )
 
 
 async def test_a_wrong_recovery_word_is_named_also_after_a_second_try(anna: Inside, browser: Browser) -> None:
@@ -168,7 +170,7 @@ async def test_a_refused_plan_keeps_its_named_readers(tmp_path: Path) -> None:
             form = form_of(await open_view(browser, path), "to_person")
             plan = await send(browser, form, to=",", to_person=reader)
             view = await send(browser, plan.xpath("//form[input[@name='to'][@type='hidden']]")[0], **fault)
-            assert view.xpath("//*[@id='refusal']"), path
+            assert view.xpath("//*[@id='form-error']"), path
             chosen = dict(form_of(view, "to_person").form_values())
             assert (chosen.get("to"), chosen.get("to_person")) == (",", reader), path
 
@@ -177,9 +179,9 @@ async def test_a_refused_plan_keeps_its_named_readers(tmp_path: Path) -> None:
 def test_a_yes_does_not_come_back_ticked(name: str) -> None:
     boxes = "".join(f'<input type="checkbox" name="{one}" value="yes">' for one in (name, "keep"))
     error = DomainError(ErrorCode.BAD_REQUEST, "no")
-    refusal = Refusal("/", MultiDict({name: "yes", "keep": "yes"}), error.body(), error)
-    view = show_refusal(
-        f'<form method="post">{boxes}</form>', "/", refusal, lambda *_: '<p id="refusal">No.</p>'
+    refusal = FormError("/", MultiDict({name: "yes", "keep": "yes"}), error.body(), error)
+    view = show_form_error(
+        f'<form method="post">{boxes}</form>', "/", refusal, lambda *_: '<p id="form-error">No.</p>'
     )
     assert html.fromstring(view).xpath("//input[@checked]/@name") == ["keep"]
 
@@ -191,7 +193,7 @@ async def test_recovery_words_never_become_page_text(anna: Inside, browser: Brow
     # Another tab has deleted the words, so their form cannot come back.
     await anna.daemon.items.identity.remove_author_secret()
     view = await send(browser, form_of(view, "words"), words=words)
-    assert view.xpath("//*[@id='refusal']") and words not in view.text_content()
+    assert view.xpath("//*[@id='form-error']") and words not in view.text_content()
 
 
 async def refuse_unseen(browser: Browser, path: str) -> None:
@@ -206,7 +208,7 @@ async def refuse_unseen(browser: Browser, path: str) -> None:
 
 
 async def shows_refusal(browser: Browser, path: str) -> bool:
-    return bool((await open_view(browser, path)).xpath("//*[@id='refusal']"))
+    return bool((await open_view(browser, path)).xpath("//*[@id='form-error']"))
 
 
 async def test_a_refusal_waits_a_minute_for_its_own_view(browser: Browser) -> None:
@@ -225,4 +227,4 @@ async def test_a_refusal_waits_a_minute_for_its_own_view(browser: Browser) -> No
 async def test_a_refusal_follows_a_view_that_leads_elsewhere(browser: Browser) -> None:
     await refuse_unseen(browser, "/welcome")
     view = await open_view(browser, "/welcome")
-    assert not view.base_url.endswith("/welcome") and view.xpath("//*[@id='refusal']")
+    assert not view.base_url.endswith("/welcome") and view.xpath("//*[@id='form-error']")

@@ -8,7 +8,7 @@ from aiohttp.http_exceptions import HttpProcessingError
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.refusals import TOKEN_FIELD
+from pknd.frontends.web.common.form_errors import TOKEN_FIELD
 from pknd.frontends.web.context import CONTEXT
 
 DAMAGED_FORM_ERRORS = (ValueError, RuntimeError, HttpProcessingError)

@@ -1,6 +1,6 @@
 """Temporary storage for files that were uploaded with an editor's form, and are not published yet.
 
-When a form is shown again after a refusal or a preview, the browser leaves its file field empty. So the files
+When a form is shown again after an error or a preview, the browser leaves its file field empty. So the files
 wait here, and the form refers to them by their keys.
 """
 

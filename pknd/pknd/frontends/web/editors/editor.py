@@ -203,7 +203,7 @@ async def handle_editor_form(
 ) -> web.StreamResponse:
     """Handle a sent editor form: publish it through `save`, keep it as a draft, or preview it.
 
-    After a preview or a refusal the form is shown again, with all its texts and files. `overrides` replaces
+    After a preview or an error the form is shown again, with all its texts and files. `overrides` replaces
     some of its fields.
     """
     context = request.app[CONTEXT]
@@ -223,7 +223,7 @@ async def handle_editor_form(
             # The script now sends the form in the ordinary way.
             await asyncio.to_thread(context.pending_files.remove, form.files)
             return web.json_response({"returns": True, "files": [file.name for file in form.files]})
-        variables["refusal"], status = explain_error(error, request), 422
+        variables["form_error"], status = explain_error(error, request), 422
         variables["consent"] = take_question()
         try:
             await form.save_draft()

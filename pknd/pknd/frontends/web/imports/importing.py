@@ -115,7 +115,7 @@ def _is_webkit(user_agent: str) -> bool:
 
 
 async def _show_upload(
-    request: web.Request, status: int = 200, refusal: DomainError | None = None
+    request: web.Request, status: int = 200, form_error: DomainError | None = None
 ) -> web.Response:
     """Show the state of an upload: the import's plan, its progress or its report.
 
@@ -137,7 +137,7 @@ async def _show_upload(
         tree=await _load_tree(context, upload.circle, checked_optional_folder(import_request.folder) or TOP),
         item=item,
         upload=upload,
-        refusal=refusal or upload.error,
+        form_error=form_error or upload.error,
         name=name if len(import_request.paths) == 1 and name != upload.folder.name else "",
         obstacle=item
         and await asyncio.to_thread(_explain_why_not_replaceable, item, Path(import_request.paths[0])),

@@ -77,7 +77,7 @@ async def _post_comment(request: web.Request) -> web.StreamResponse:
         comment_id, warnings = await _write_comment(context, ref, fields)
     except ReadersChangedError as error:
         return context.render(
-            request, "unsent.html", status=409, refusal=error, text=form_field(fields, "text")
+            request, "unsent.html", status=409, form_error=error, text=form_field(fields, "text")
         )
     except DomainError as error:
         if error.code in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
@@ -244,7 +244,7 @@ async def _post_verdict(request: web.Request) -> web.StreamResponse:
     except ReadersChangedError as error:
         if not comment_request.text:
             raise
-        return context.render(request, "unsent.html", status=409, refusal=error, text=comment_request.text)
+        return context.render(request, "unsent.html", status=409, form_error=error, text=comment_request.text)
     except WriteConflict as error:
         return _show_write_conflict(request, error, comment_request.text)
     has_other_readers = comment_request.reply_to or comment_request.tell_author

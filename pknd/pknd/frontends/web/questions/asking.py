@@ -16,7 +16,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.refusals import FieldError
+from pknd.frontends.web.common.form_errors import FieldError
 from pknd.frontends.web.context import CONTEXT, KnownPeople, WebContext, form_field, redirect_to
 from pknd.frontends.web.routing import WebRoute, post
 from pknd.social.trust.audiences import find_audience

@@ -11,7 +11,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.refusals import TOKEN_FIELD
+from pknd.frontends.web.common.form_errors import TOKEN_FIELD
 from pknd.frontends.web.context import CONTEXT, WebContext, digest, form_field, redirect_to
 from pknd.frontends.web.routing import WebRoute, post
 from pknd.frontends.web.search.addresses import ONLY_VALUES, SearchParams, parse_params

@@ -7,7 +7,7 @@ from pathlib import Path
 from aiohttp import web
 
 from pkn_protocol.control.backups import CheckWordsRequest
-from pknd.frontends.web.common.refusals import FieldError
+from pknd.frontends.web.common.form_errors import FieldError
 from pknd.frontends.web.context import CONTEXT, WebContext, form_field, redirect_to
 from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.frontends.web.settings.next_home import NEXT_HOME

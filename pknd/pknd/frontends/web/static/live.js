@@ -117,7 +117,7 @@ onView((signal) => {
   let asked = 0;
   const inUse = (part) =>
     typedIn(part).length ||
-    part.querySelector(".refusal")?.checkVisibility() ||
+    part.querySelector(".form-error")?.checkVisibility() ||
     part.querySelector("details[open]:not(.callout, .suggestion, .same), :focus-visible:not([tabindex='-1'], [data-refocused]), :popover-open, :active, [aria-busy], [data-dragged]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   let isFirstDay = Boolean(document.querySelector("#first"));

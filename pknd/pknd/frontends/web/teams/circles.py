@@ -18,7 +18,7 @@ from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.refusals import FieldError
+from pknd.frontends.web.common.form_errors import FieldError
 from pknd.frontends.web.context import CONTEXT, KnownPeople, WebContext, form_field, redirect_to
 from pknd.frontends.web.news.home import needs_personal_home, show_personal_home
 from pknd.frontends.web.news.inbox import is_seen_by_user

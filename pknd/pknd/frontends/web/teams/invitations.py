@@ -20,7 +20,7 @@ from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.message import InvitationMessage, write_message
 from pkn_protocol.invitations.text import is_friend_invitation, read_invitation
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.refusals import FieldError
+from pknd.frontends.web.common.form_errors import FieldError
 from pknd.frontends.web.common.words import format_date_time
 from pknd.frontends.web.context import CONTEXT, form_field, query_number, redirect_to
 from pknd.frontends.web.routing import WebRoute, get, post

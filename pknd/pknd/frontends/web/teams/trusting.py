@@ -6,7 +6,7 @@ from aiohttp import web
 
 from pkn_protocol.control.people import Trust
 from pkn_protocol.naming import tame_claimed_name
-from pknd.frontends.web.common.refusals import FieldError
+from pknd.frontends.web.common.form_errors import FieldError
 from pknd.frontends.web.context import CONTEXT, KnownPeople, form_field, redirect_to
 
 

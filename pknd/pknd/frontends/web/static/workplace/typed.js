@@ -13,7 +13,7 @@ const kept = new Map(recall("typed"));
 /** @type {Set<string>} The keys of the words that this view refuses. */
 const refused = new Set();
 /** The form that has come back with its error. */
-const returned = document.querySelector("form:has(.refusal)");
+const returned = document.querySelector("form:has(.form-error)");
 function save() {
   store("typed", [...kept]);
   keepCopy([...kept].filter(([, words]) => words.action.startsWith("/items/")));
@@ -133,10 +133,10 @@ for (const type of ["submit", "reset"]) {
   });
 }
 
-// A form that has acted ends in a redirect, to a view without a refusal.
+// A form that has acted ends in a redirect, to a view without a form error.
 for (const [key, words] of kept) {
   if (words.isSent && (returned || location.pathname === words.action)) refused.add(key);
-  else if (words.isSent && isNewVisit && !document.querySelector(".refusal")) kept.delete(key);
+  else if (words.isSent && isNewVisit && !document.querySelector(".form-error")) kept.delete(key);
   words.isSent = false;
   save();
 }

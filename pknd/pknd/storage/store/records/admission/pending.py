@@ -23,7 +23,7 @@ from pknd.storage.store.records.admission.insertion import (
     next_rowid,
     scope_of,
 )
-from pknd.storage.store.records.admission.refusals import DEVICE_REMOVED, IngestOutcome, IngestStatus
+from pknd.storage.store.records.admission.rejections import DEVICE_REMOVED, IngestOutcome, IngestStatus
 from pknd.storage.store.records.admission.removed_devices import (
     all_listed_ids,
     is_disowned,

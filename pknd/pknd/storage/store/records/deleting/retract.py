@@ -1,4 +1,4 @@
-"""Deletion and permanent refusal of retracted records (SPEC, Records)."""
+"""Deletion and permanent rejection of retracted records (SPEC, Records)."""
 
 import sqlite3
 

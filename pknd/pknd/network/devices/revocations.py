@@ -14,7 +14,7 @@ from pknd.storage.store.records.sync.marks import met_devices
 from pknd.storage.store.social.device_names import device_names
 from pknd.storage.store.social.peers import known_helpers
 from pknd.storage.store.social.people import devices_of
-from pknd.storage.store.social.refusals import Refusal, last_refusals
+from pknd.storage.store.social.revocations import Revocation, last_revocations
 
 _WAIT_SECONDS = 6.0
 """Longest wait at a shutdown. It covers the pause between two comparisons, and a slow line."""
@@ -23,76 +23,79 @@ _REMEMBERED_MS = 30 * 24 * 3_600_000
 
 
 @value_class
-class RefusalDelivery:
-    """Checker of whether each other own computer, or else a helper, has the user's last refusals."""
+class RevocationDelivery:
+    """Checker of whether each other own computer, or else a helper, has the user's last revocations."""
 
     env: Environment
     people: CurrentView
     network: Network
 
     async def drain_before_shutdown(self) -> list[str]:
-        """Wait for the connected computers that can take a refusal. Return warnings about the rest."""
+        """Wait for the connected computers that can take a revocation. Return warnings about the rest."""
         store = self.env.store
         if store.is_damaged:
             return []
 
         async def is_done() -> bool:
             undelivered = await self._find_undelivered()
-            return not any(self._can_deliver(refusal, devices) for refusal, devices in undelivered.items())
+            return not any(
+                self._can_deliver(revocation, devices) for revocation, devices in undelivered.items()
+            )
 
         await store.changes.wait_until(is_done, Topic.COMMITS, Topic.CONNECTIONS, seconds=_WAIT_SECONDS)
         names = await store.read(device_names)
         view = self.people.view
         return [
             _describe_undelivered(
-                view, refusal, [names.get(device, "your other computer") for device in devices]
+                view, revocation, [names.get(device, "your other computer") for device in devices]
             )
-            for refusal, devices in (await self._find_undelivered()).items()
+            for revocation, devices in (await self._find_undelivered()).items()
         ]
 
-    def _can_deliver(self, refusal: Refusal, devices: list[DeviceId]) -> bool:
+    def _can_deliver(self, revocation: Revocation, devices: list[DeviceId]) -> bool:
         view = self.people.view
         return any(
-            device in devices or (connection.is_helper and connection.peer.author in _carriers(view, refusal))
+            device in devices
+            or (connection.is_helper and connection.peer.author in _carriers(view, revocation))
             for device, connection in self.network.connections.items()
         )
 
-    async def _find_undelivered(self) -> dict[Refusal, list[DeviceId]]:
-        """Map each recent refusal that no helper has to the own computers that lack it, if any."""
+    async def _find_undelivered(self) -> dict[Revocation, list[DeviceId]]:
+        """Map each recent revocation that no helper has to the own computers that lack it, if any."""
         view = self.people.view
         connections = self.network.connections
         connected_helpers = {device for device, connection in connections.items() if connection.is_helper}
 
-        def read(db: sqlite3.Connection) -> dict[Refusal, list[DeviceId]]:
+        def read(db: sqlite3.Connection) -> dict[Revocation, list[DeviceId]]:
             own_devices = [device for device in devices_of(db, view.me) if device != self.env.keys.device]
             helpers = connected_helpers | known_helpers(db).keys()
             marked = [(peer.device, peer.author, peer.mark.serial) for peer in met_devices(db) if peer.mark]
             undelivered = {}
-            for refusal in last_refusals(db):
-                carriers = _carriers(view, refusal)
+            for revocation in last_revocations(db):
+                carriers = _carriers(view, revocation)
                 informed = {
                     device
                     for device, author, serial in marked
-                    if author in carriers and serial >= refusal.serial
+                    if author in carriers and serial >= revocation.serial
                 }
-                is_recent = self.env.now() - refusal.time < _REMEMBERED_MS
+                is_recent = self.env.now() - revocation.time < _REMEMBERED_MS
                 uninformed = [device for device in own_devices if device not in informed]
                 if is_recent and uninformed and informed.isdisjoint(helpers):
-                    undelivered[refusal] = uninformed
+                    undelivered[revocation] = uninformed
             return undelivered
 
         return await self.env.store.read(read)
 
 
-def _carriers(view: PeopleView, refusal: Refusal) -> frozenset[AuthorId]:
-    """Return the people whose computers take a refusal. Only members get a team's changes."""
-    return view.members(refusal.circle) | {view.me} if refusal.circle else view.friends_and_colleagues
+def _carriers(view: PeopleView, revocation: Revocation) -> frozenset[AuthorId]:
+    """Return the people whose computers take a revocation. Only members get a team's changes."""
+    return view.members(revocation.circle) | {view.me} if revocation.circle else view.friends_and_colleagues
 
 
-def _describe_undelivered(view: PeopleView, refusal: Refusal, computers: list[str]) -> str:
+def _describe_undelivered(view: PeopleView, revocation: Revocation, computers: list[str]) -> str:
     act = "block, untrust or removal of a computer"
-    if refusal.circle:
-        act = f"removal from {audience_label(view, refusal.circle)}"
+    if revocation.circle:
+        act = f"removal from {audience_label(view, revocation.circle)}"
     return (
         f"your last {act} is not known to have reached {join_with_and(sorted(set(computers)))} or a helper,"
         " so sharing may go on there as before; start pkn again while one of them is on"

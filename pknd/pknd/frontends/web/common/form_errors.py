@@ -40,7 +40,7 @@ _MIN_QUOTED_CHARS = 4
 
 
 class FieldError(DomainError):
-    """A refusal that names its field, for a form in which that is not evident."""
+    """A form error that names its field, for a form in which that is not evident."""
 
     def __init__(self, field: str, message: str, hint: str = "") -> None:
         super().__init__(ErrorCode.BAD_REQUEST, message, hint)
@@ -48,7 +48,7 @@ class FieldError(DomainError):
 
 
 @value_class
-class Refusal:
+class FormError:
     """A form that was sent, and its error."""
 
     action: str
@@ -58,10 +58,10 @@ class Refusal:
     cause: Exception
 
 
-def show_refusal(
-    view: str, path: str, refusal: Refusal, render_alert: Callable[[str, list[str]], str]
+def show_form_error(
+    view: str, path: str, form_error: FormError, render_alert: Callable[[str, list[str]], str]
 ) -> str:
-    """Put a refusal into its form in the view at `path`, or on top if the view has no such form any more.
+    """Put a form error into its form in the view at `path`, or on top if the view has no such form any more.
 
     `render_alert` gets the label of the field, and the typed words that have no place in the view.
     """
@@ -69,15 +69,15 @@ def show_refusal(
     from lxml import html
 
     document = html.document_fromstring(view, html.HTMLParser(huge_tree=True))
-    form = _find_form(document, path, refusal)
+    form = _find_form(document, path, form_error)
     controls = [] if form is None else [control for control in _controls(form) if _is_chosen_by_user(control)]
     # A plan sends its named readers as one list. The template has turned that into ticks again.
-    has_list = "to_person" not in refusal.fields and str(refusal.fields.get("to")).startswith("did:")
+    has_list = "to_person" not in form_error.fields and str(form_error.fields.get("to")).startswith("did:")
     for control in controls:
         if not (has_list and control.name in ("to", "to_person")):
-            _fill(control, refusal.fields)
-    field = _find_field(controls, refusal)
-    lost_words = [] if controls else _list_lost_words(document, refusal.fields)
+            _fill(control, form_error.fields)
+    field = _find_field(controls, form_error)
+    lost_words = [] if controls else _list_lost_words(document, form_error.fields)
     alert = html.fragment_fromstring(render_alert(_label_of(field), lost_words))
     if not controls:
         document.get_element_by_id("main", document.body).insert(0, alert)
@@ -99,17 +99,17 @@ def _controls(form: HtmlElement) -> Iterator[HtmlElement]:
 
 
 def _is_chosen_by_user(control: HtmlElement) -> bool:
-    # A choice that sends itself shows a state, which the refusal has left as it was.
+    # A choice that sends itself shows a state, which the form error has left as it was.
     return control.get("type") != "hidden" and "data-sends" not in control.attrib
 
 
-def _find_form(document: HtmlElement, path: str, refusal: Refusal) -> HtmlElement | None:
+def _find_form(document: HtmlElement, path: str, form_error: FormError) -> HtmlElement | None:
     """Find the form that was sent. Hidden values tell apart the forms that share an action."""
-    fields = refusal.fields
+    fields = form_error.fields
 
     def is_candidate(form: HtmlElement) -> bool:
         actions = (form.get("action") or path, *form.xpath(".//@formaction"))
-        return refusal.action in (action.partition("?")[0] for action in actions) and all(
+        return form_error.action in (action.partition("?")[0] for action in actions) and all(
             control.value in fields.getall(control.name, [control.value])
             for control in _controls(form)
             if control.get("type") == "hidden"
@@ -137,10 +137,10 @@ def _fill(control: HtmlElement, fields: MultiMapping[Any]) -> None:
         control.value = without_credentials(text) if "data-no-credentials" in control.attrib else text
 
 
-def _find_field(controls: list[HtmlElement], refusal: Refusal) -> HtmlElement | None:
+def _find_field(controls: list[HtmlElement], form_error: FormError) -> HtmlElement | None:
     """Find the field that an error is about. Return None if nothing points to a single one."""
-    message = refusal.error.message
-    name = getattr(refusal.cause, "field", None) or _FIELD_BY_CODE.get(refusal.error.code)
+    message = form_error.error.message
+    name = getattr(form_error.cause, "field", None) or _FIELD_BY_CODE.get(form_error.error.code)
     # The error of a list of ticks stands below the list.
     named = [control for control in controls if control.name == name][-1:]
     texts = {

@@ -1,4 +1,4 @@
-"""Rules by which the store refuses an incoming record."""
+"""Rules by which the store rejects an incoming record."""
 
 import sqlite3
 from enum import StrEnum
@@ -56,7 +56,7 @@ class IngestOutcome:
     """The number of records that were deleted, if the offered record is a retraction."""
 
 
-class RefusalCache:
+class RejectionCache:
     """Cache of authors' floors, devices' owners and device removals, for checking one batch of records."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
@@ -76,8 +76,8 @@ class RefusalCache:
             self._authors[device] = None if row is None else row[0]
         return self._authors[device]
 
-    def removed_device_refusal(self, record: Record, sealed_in: Cid | None) -> IngestOutcome | None:
-        """Return a refusal if the device that signed a record was removed.
+    def removed_device_rejection(self, record: Record, sealed_in: Cid | None) -> IngestOutcome | None:
+        """Return a rejection if the device that signed a record was removed.
 
         Return None if the device's removal, or the author's departure from a circle, lists the record as
         still valid.
@@ -94,8 +94,10 @@ class RefusalCache:
         return IngestOutcome(IngestStatus.UNKNOWN_DEVICE, reason=DEVICE_REMOVED)
 
 
-def refusal_of(record: Record, inner: Record | None, now: int, cache: RefusalCache) -> IngestOutcome | None:
-    """Return the reason to refuse a record, or None. Retractions are checked by `refusal_if_retracted`."""
+def rejection_of(
+    record: Record, inner: Record | None, now: int, cache: RejectionCache
+) -> IngestOutcome | None:
+    """Return the reason to reject a record, or None. Retractions are checked by `rejection_if_retracted`."""
     if record.audience is not None:
         return IngestOutcome(IngestStatus.REFUSED, reason="it is for a circle and was not sealed")
     if inner is not None and not isinstance(record.body, Sealed):
@@ -109,16 +111,16 @@ def refusal_of(record: Record, inner: Record | None, now: int, cache: RefusalCac
         floor = cache.floor_of(record.author)
         if floor is not None and (record.time, record.id) < (floor.time, floor.id):
             return IngestOutcome(IngestStatus.REFUSED, reason=BELOW_FLOOR)
-    refusal = _device_refusal(record, cache)
-    if refusal is None and inner is not None:
+    rejection = _device_rejection(record, cache)
+    if rejection is None and inner is not None:
         if inner.audience is None:
             return IngestOutcome(IngestStatus.REFUSED, reason="a record without an audience was sealed")
-        refusal = _device_refusal(inner, cache, record.id)
-    return refusal
+        rejection = _device_rejection(inner, cache, record.id)
+    return rejection
 
 
-def _device_refusal(
-    record: Record, cache: RefusalCache, sealed_in: Cid | None = None
+def _device_rejection(
+    record: Record, cache: RejectionCache, sealed_in: Cid | None = None
 ) -> IngestOutcome | None:
     if isinstance(record.body, DeviceRetraction):
         return None
@@ -128,15 +130,15 @@ def _device_refusal(
         return IngestOutcome(IngestStatus.REFUSED, reason="the device belongs to another author")
     if device_owner is None and not isinstance(record.body, Device):
         return IngestOutcome(IngestStatus.UNKNOWN_DEVICE)
-    return cache.removed_device_refusal(record, sealed_in)
+    return cache.removed_device_rejection(record, sealed_in)
 
 
-def refusal_if_retracted(
+def rejection_if_retracted(
     db: sqlite3.Connection, record: Record, inner: Record | None = None
 ) -> IngestOutcome | None:
-    """Return a refusal if the record, or the record sealed in it, was retracted."""
-    refusal = _retraction_refusal(db, record)
-    return refusal if refusal is not None or inner is None else _retraction_refusal(db, inner)
+    """Return a rejection if the record, or the record sealed in it, was retracted."""
+    rejection = _retraction_rejection(db, record)
+    return rejection if rejection is not None or inner is None else _retraction_rejection(db, inner)
 
 
 def _has_corrected_copy(db: sqlite3.Connection, record: Record) -> bool:
@@ -148,7 +150,7 @@ def _has_corrected_copy(db: sqlite3.Connection, record: Record) -> bool:
     return row.fetchone() is not None
 
 
-def _retraction_refusal(db: sqlite3.Connection, record: Record) -> IngestOutcome | None:
+def _retraction_rejection(db: sqlite3.Connection, record: Record) -> IngestOutcome | None:
     if record.kind in CORRECTED_KINDS and _has_corrected_copy(db, record):
         return IngestOutcome(IngestStatus.REFUSED, reason="its time was corrected")
     if isinstance(record.body, Retraction) or not (record.is_item or record.item is not None):
