@@ -2,7 +2,7 @@
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -30,7 +30,6 @@ from pknd.network.expiry import ExpiryClock
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.records.items.own_trash import notes_with_trashed_files, own_trash
@@ -40,8 +39,6 @@ from pknd.storage.store.settings import TRASH_CLOCK_TRIAL, TRASHED_SINCE
 from pknd.storage.store.social.people import devices_of
 
 _TRASH_MS = TRASH_DAYS * 24 * 3_600_000
-_CHECK_SECONDS = 600.0
-_CATCH_UP_SECONDS = 30.0
 
 
 class OwnTrash:
@@ -62,6 +59,8 @@ class OwnTrash:
         self._folders = folders
         self._changer = changer
         self._clock = ExpiryClock(env, is_clock_confirmed, TRASH_CLOCK_TRIAL, _awaits_clock)
+        self._passed_time: int | None = None
+        """The clock's last reading. It gives a time that has stood its trial only once."""
 
     async def restore(self, ref: str, request: RestoreRequest) -> Restored:
         """Bring an item back from any trash, by its reference or title."""
@@ -148,25 +147,22 @@ class OwnTrash:
             except DomainError as error:
                 yield UnmovedItem(cid_text(state.item), state.text_merge.title, error.message)
 
-    async def run(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
-        """Keep erasing the items whose time in the trash is over, until the daemon stops."""
+    async def is_due(self) -> bool:
         store = self._env.store
-        wakeup = store.changes.wakeup(Topic.OWN_TRASH)
-        while True:
-            await self._restore_shown_files(catch_up)
-            is_filled = bool(await store.read(own_trash))
-            if is_filled:
-                await self.erase_due(catch_up)
-            await wakeup.wait(_CHECK_SECONDS if is_filled else None)
+        self._passed_time = await self._clock.read(self._env.now()) if await store.read(own_trash) else None
+        if self._passed_time is not None:
+            await store.write(partial(_start_days, now=self._env.now()))
+        return bool(await store.read(lambda db: self._find_due(db) or notes_with_trashed_files(db)))
 
-    async def _restore_shown_files(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
+    async def repair(self) -> None:
+        """Erase the items whose time in the trash is over, except files that a note shows again."""
+        await self._restore_shown_files()
+        if items := await self._env.store.read(self._find_due):
+            await self._erase(items)
+
+    async def _restore_shown_files(self) -> None:
         """Restore the files of notes that an edit on another computer has brought back, or has written."""
         store = self._env.store
-        if not await store.read(notes_with_trashed_files):
-            return
-        # The deletion of such a note may be among the records that are on their way.
-        await catch_up(_CATCH_UP_SECONDS)
-        await store.pause.wait()
         files = await store.read(lambda db: trashed_attachments(db, notes_with_trashed_files(db)))
         for file in files:
             try:
@@ -174,20 +170,6 @@ class OwnTrash:
                     await self.restore(cid_text(file.item), RestoreRequest(private=True))
             except DomainError as error:
                 log.event("trash.not_restored", LogLevel.WARNING, item=cid_text(file.item), code=error.code)
-
-    async def erase_due(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
-        store = self._env.store
-        passed_time = await self._clock.read(self._env.now())
-        if passed_time is None:
-            return
-        await store.write(partial(_start_days, now=self._env.now()))
-        find_due = partial(self._find_due, passed_time=passed_time)
-        if not await store.read(find_due):
-            return
-        # A restoration may be among the records that are on their way.
-        await catch_up(_CATCH_UP_SECONDS)
-        await store.pause.wait()
-        await self._erase(await store.read(find_due))
 
     async def _erase(self, items: Sequence[Cid]) -> None:
         """Erase those of the items that are still in the trash. One that fails does not hold up the rest."""
@@ -209,15 +191,17 @@ class OwnTrash:
             else:
                 log.event("trash.not_erased", LogLevel.WARNING, item=cid_text(items[0]), code=error.code)
 
-    def _find_due(self, db: sqlite3.Connection, passed_time: int) -> list[Cid]:
+    def _find_due(self, db: sqlite3.Connection) -> list[Cid]:
         """List the items whose days were over when each of the user's computers was last in step.
 
         A computer that has been silent since may have restored them.
         """
+        if self._passed_time is None:
+            return []
         keys = self._env.keys
         in_step = match_times(db)
         others = (device for device in devices_of(db, keys.author) if device != keys.device)
-        time = min([passed_time, *(in_step.get(device, 0) for device in others)])
+        time = min([self._passed_time, *(in_step.get(device, 0) for device in others)])
         return [
             state.item
             for state in own_trash(db)

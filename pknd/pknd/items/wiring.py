@@ -24,23 +24,24 @@ from pknd.items.deleting.rescued_words import ErasedWorkSaver
 from pknd.items.drafts.service import Drafts
 from pknd.items.drafts.sweeping import DraftSweeper
 from pknd.items.editing.merge_versions import MergeVersionPublisher
-from pknd.items.editing.renamed_folders import follow_renamings
+from pknd.items.editing.renamed_folders import RenamingFollower
 from pknd.items.editing.service import EditingService
 from pknd.items.live.colleagues import Colleagues
 from pknd.items.live.service import LiveEditing
-from pknd.items.publishing.ancestry_records import write_queued_ancestry_records
+from pknd.items.publishing.ancestry_records import QueuedAncestryRecords, state_that_past_is_kept
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.web_pages import WebPageFetcher
 from pknd.items.reading.collections import Collections
 from pknd.items.reading.shelf import Shelf
 from pknd.items.reading.summaries import online_source_devices
 from pknd.items.recognition.corrections import Corrections
-from pknd.items.recognition.retracting import retract_dropped_parts
+from pknd.items.recognition.retracting import DroppedPartRetractor
 from pknd.items.recognition.service import RecognitionService
 from pknd.items.recognition.unlinked import track_unlinked_files
 from pknd.items.remarks.quotes import QuoteService
 from pknd.items.remarks.relay import RemarkRelay
 from pknd.items.remarks.service import RemarkService
+from pknd.items.repairs import Repair, repair_loop
 from pknd.items.service import Items
 from pknd.items.sign_offs.service import SignOffService
 from pknd.items.sources.originals import OriginalCopier
@@ -53,6 +54,7 @@ from pknd.social.people.identity import Identity
 from pknd.social.people.writing_loops import writing_loop
 from pknd.social.wiring import SocialServices
 from pknd.storage.config.settings import Config
+from pknd.storage.store.changes import Topic
 from pknd.storage.wiring import StorageServices
 
 _QUOTE_FETCH_SECONDS = 5.0
@@ -182,43 +184,100 @@ class ItemServices:
     def _background_loops(self) -> dict[str, Loop]:
         """Create the services that only run in the background, and return all loops by name."""
         env = self._env
-        network = self._network
         people = self._people
-        publisher = self.publisher
-        merge_version_publisher = MergeVersionPublisher(env, publisher)
-        missed_notices = MissedNotices(env, publisher, self.service.erasing)
-        erased_work_saver = ErasedWorkSaver(env, publisher, self.service.retracting)
-        draft_sweeper = DraftSweeper(env, publisher, self.service, self.live, self.drafts)
+        draft_sweeper = DraftSweeper(env, self.publisher, self.service, self.live, self.drafts)
         return {
             "broken libraries": self.broken_libraries.run,
             "originals": self.originals.run,
-            "pass on": writing_loop(people, self.remark_relay.run),
-            "edits": writing_loop(people, partial(self.editing.suggestions.run, network.sync)),
-            "audience changes": writing_loop(
-                people, partial(self.repeated_audience_changes.run, network.caught_up_with_devices)
-            ),
-            "merge versions": writing_loop(people, partial(merge_version_publisher.run, network.sync)),
-            "renamed folders": writing_loop(
-                people, partial(follow_renamings, env, publisher, network.sync.wait_until_caught_up)
-            ),
-            "ancestry records": writing_loop(
-                people,
-                partial(write_queued_ancestry_records, env, people, network.sync, publisher.announce_stored),
-            ),
-            "missed notices": writing_loop(
-                people, partial(missed_notices.run, network.sync.wait_until_caught_up)
-            ),
-            "rescued words": writing_loop(people, partial(erased_work_saver.run, network.sync)),
-            "trash": writing_loop(people, partial(self.own_trash.run, network.caught_up_with_devices)),
-            "duplicates": writing_loop(people, partial(self.duplicates.run, network.caught_up_with_devices)),
-            "narrowing": writing_loop(people, self.postponed_narrowing.run),
+            "past": writing_loop(people, partial(state_that_past_is_kept, env)),
+            **{name: repair_loop(env.store, people, repair) for name, repair in self._repairs().items()},
             "drafts": draft_sweeper.run,
-            "shared versions": writing_loop(people, self.live.run),
             "writers": self._colleagues.run,
             "recognition": writing_loop(people, self.recognition.run),
             "unlinked files": partial(track_unlinked_files, env.store),
-            "dropped parts": writing_loop(people, partial(retract_dropped_parts, env.store, publisher)),
             "shelf": self.shelf.run,
+        }
+
+    def _repairs(self) -> dict[str, Repair]:
+        """Return the work that signs records unasked. A comment names what its row waits for."""
+        env = self._env
+        publisher = self.publisher
+        peers = self._network.sync.wait_until_caught_up
+        peers_and_own_computers = self._network.caught_up_with_devices
+        return {
+            "pass on": Repair(
+                self.remark_relay, (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE), debounce_seconds=0.05
+            ),
+            "edits": Repair(
+                self.editing.suggestions,
+                (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE),
+                waits_for=peers,  # the decision on an edit, after a restore
+                debounce_seconds=0.05,
+                retry_topics=(Topic.ITEMS, Topic.CONNECTIONS),
+            ),
+            "audience changes": Repair(
+                self.repeated_audience_changes,
+                (Topic.REMARKS, Topic.PEOPLE),
+                waits_for=peers_and_own_computers,  # the private item, or one that shares the text again
+                wait_seconds=60,
+                runs_while_paused=True,
+            ),
+            "merge versions": Repair(
+                MergeVersionPublisher(env, publisher),
+                (Topic.CIRCLE_RECORDS, Topic.MERGE_DUE, Topic.REMOVALS, Topic.PEOPLE),
+                waits_for=peers,  # another's merge version, or the trash
+                debounce_seconds=0.5,
+                retry_topics=(Topic.COMMITS,),  # No topic signals the arrival of a text.
+            ),
+            # It waits for the renaming's own moves, and later ones.
+            "renamed folders": Repair(RenamingFollower(env, publisher), (Topic.RENAMINGS,), waits_for=peers),
+            "ancestry records": Repair(
+                QueuedAncestryRecords(env, self._people, publisher.announce_stored),
+                (Topic.ANCESTRY_DUE, Topic.OWN_STATE),
+                waits_for=peers,  # those that another computer has written
+            ),
+            "missed notices": Repair(
+                MissedNotices(env, publisher, self.service.erasing),
+                (Topic.NOTICES,),
+                waits_for=peers,  # the new item, or a version that undoes the move
+                wait_seconds=60,
+                runs_while_paused=True,
+            ),
+            "rescued words": Repair(
+                ErasedWorkSaver(env, publisher, self.service.retracting),
+                (Topic.RESCUED,),
+                waits_for=peers,  # the rest of the erasure
+                wait_seconds=10,
+                runs_while_paused=True,
+                debounce_seconds=0.5,
+                retry_topics=(Topic.STATES,),
+            ),
+            "trash": Repair(
+                self.own_trash,
+                (Topic.OWN_TRASH,),
+                waits_for=peers_and_own_computers,  # a restoration, or the deletion of a file's note
+                check_seconds=600,
+            ),
+            "duplicates": Repair(
+                self.duplicates,
+                (Topic.OTHER_DEVICES_ITEMS,),
+                waits_for=peers_and_own_computers,  # a comment on the spare copy
+            ),
+            "narrowing": Repair(
+                self.postponed_narrowing,
+                (Topic.REMOVALS, Topic.OWN_ITEMS),
+                runs_while_paused=True,
+                debounce_seconds=0.5,
+            ),
+            "shared versions": Repair(
+                self.live,
+                (Topic.STATES, Topic.REMOVALS, Topic.REMARKS),
+                runs_while_paused=True,
+                debounce_seconds=0.5,
+            ),
+            "dropped parts": Repair(
+                DroppedPartRetractor(env.store, publisher), (Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
+            ),
         }
 
     async def close(self) -> None:

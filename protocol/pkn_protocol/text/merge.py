@@ -31,7 +31,7 @@ class MergedText:
     text: str
     conflicts: int = 0
     is_by_outline: bool = field(default=False, compare=False)
-    """Whether a merge by lines alone, which is all that earlier releases have, gives another text."""
+    """Whether a merge by lines alone gives another text."""
 
 
 def merge_texts(

@@ -9,7 +9,6 @@ so they are saved in a private note.
 """
 
 import sqlite3
-from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -51,8 +50,6 @@ _NEW_COPY_WAIT_SECONDS = 10.0
 
 The copy may never come: a mailbox (a team's files on a shared drive) does not deliver public items.
 """
-_MAX_SYNC_WAIT_SECONDS = 60.0
-"""Longest wait for the sync with peers to catch up. Until then, the old item still appears in lists."""
 
 
 class _Withdrawal(NamedTuple):
@@ -75,27 +72,23 @@ class MissedNotices:
         self._publisher = publisher
         self._erasure_service = erasing
 
-    async def run(self, caught_up: Callable[[float], Awaitable[object]]) -> None:
+    async def is_due(self) -> bool:
+        return bool(await self._env.store.read(unchecked_notices))
+
+    async def repair(self) -> None:
         store = self._env.store
-        notices_wakeup = store.changes.wakeup(Topic.NOTICES)
-        while True:
-            if notices := await store.read(unchecked_notices):
-                # The new items may be on their way, or a version that undoes the move.
-                have_arrived = partial(store.read, partial(_do_notices_have_successors, notices=notices))
-                await store.changes.wait_until(
-                    have_arrived, Topic.STATES, seconds=_NEW_COPY_WAIT_SECONDS, gather=0.2
-                )
-                await caught_up(_MAX_SYNC_WAIT_SECONDS)
-            for notice in notices:
-                try:
-                    await retry_on_conflict(partial(self._withdraw_missed_edits, notice))
-                except DomainError as error:
-                    if error.code == ErrorCode.NO_ROOM:
-                        raise
-                    # The edit's text may not have arrived. The edit stays where it is.
-                    log.failure("items.edit_not_rescued", error)
-                await store.write(partial(_finish_check, cid=notice))
-            await notices_wakeup.wait()
+        notices = await store.read(unchecked_notices)
+        have_arrived = partial(store.read, partial(_do_notices_have_successors, notices=notices))
+        await store.changes.wait_until(have_arrived, Topic.STATES, seconds=_NEW_COPY_WAIT_SECONDS, gather=0.2)
+        for notice in notices:
+            try:
+                await retry_on_conflict(partial(self._withdraw_missed_edits, notice))
+            except DomainError as error:
+                if error.code == ErrorCode.NO_ROOM:
+                    raise
+                # The edit's text may not have arrived. The edit stays where it is.
+                log.failure("items.edit_not_rescued", error)
+            await store.write(partial(_finish_check, cid=notice))
 
     async def _withdraw_missed_edits(self, notice: Cid) -> None:
         if (plan := await self._env.store.read(partial(self._plan_withdrawal, cid=notice))) is None:

@@ -6,7 +6,6 @@ deletion.
 """
 
 import sqlite3
-from collections.abc import Awaitable, Callable
 from functools import partial
 
 from pkn_protocol.alerts import AlertKind
@@ -20,13 +19,9 @@ from pknd.items.audience_changes.service import AudienceChanger
 from pknd.items.editing.copies import require_item_body
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.admission.ingest import restore_effect
 from pknd.storage.store.records.items.lost_audience_changes import lacks_successor, waiting_retractions
 from pknd.storage.store.records.items.states import current_version
-
-_MAX_SYNC_WAIT_SECONDS = 60.0
-"""Longest wait for the sync with peers to catch up. Until then, the item stays shared."""
 
 
 class RepeatedAudienceChanges:
@@ -44,19 +39,14 @@ class RepeatedAudienceChanges:
         """
         return self._failures
 
-    async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
-        """Run the loop that recreates private items which were lost by restoring an older backup."""
+    async def is_due(self) -> bool:
+        return bool(await self._env.store.read(partial(waiting_retractions, me=self._env.keys.author)))
+
+    async def repair(self) -> None:
         store = self._env.store
-        read_waiting_retractions = partial(waiting_retractions, me=self._env.keys.author)
-        changes_wakeup = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
-        while True:
-            if await store.read(read_waiting_retractions):
-                # The private item may be on its way, or a newer item that shares the text again.
-                await caught_up(_MAX_SYNC_WAIT_SECONDS)
-                for retraction in await store.read(read_waiting_retractions):
-                    await self._recreate_private_copy(retraction.record.item_id)
-                    await store.write(partial(restore_effect, stored=retraction))
-            await changes_wakeup.wait()
+        for retraction in await store.read(partial(waiting_retractions, me=self._env.keys.author)):
+            await self._recreate_private_copy(retraction.record.item_id)
+            await store.write(partial(restore_effect, stored=retraction))
 
     async def _recreate_private_copy(self, item: Cid) -> None:
         def title_if_lost(db: sqlite3.Connection) -> str | None:

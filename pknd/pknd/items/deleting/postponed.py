@@ -1,5 +1,6 @@
 """Narrowing of the attachments for whose copies the disk had no room when their note was deleted."""
 
+import math
 import sqlite3
 from functools import partial
 
@@ -11,14 +12,12 @@ from pknd.base.errors import DomainError
 from pknd.items.deleting.retract import Retractor
 from pknd.items.publishing.attachments import AttachmentPlan, plan_narrowing
 from pknd.items.publishing.preconditions import retry_on_conflict
+from pknd.items.repairs import Retry
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import CurrentView
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.room import lacks_room
 from pknd.storage.store.settings import UNNARROWED_FILE
 from pknd.storage.store.store import Store
-
-_DEBOUNCE_SECONDS = 0.5
 
 
 class PostponedNarrowing:
@@ -30,19 +29,15 @@ class PostponedNarrowing:
         self._retractor = retractor
         self._errors_by_file: dict[Cid, DomainError] = {}
 
-    async def run(self) -> None:
-        wakeup = self._store.changes.wakeup(Topic.REMOVALS, Topic.OWN_ITEMS)
-        while True:
-            files = await self._store.read(_postponed_files)
-            self._errors_by_file = {
-                file: error for file, error in self._errors_by_file.items() if file in files
-            }
-            for file in files:
-                await self._try_to_narrow(file)
-            if any(map(lacks_room, self._errors_by_file.values())):
-                await self._store.room.wait()
-            else:
-                await wakeup.wait(debounce=_DEBOUNCE_SECONDS)
+    async def is_due(self) -> bool:
+        return bool(await self._store.read(_postponed_files))
+
+    async def repair(self) -> Retry | None:
+        files = await self._store.read(_postponed_files)
+        for file in files:
+            await self._try_to_narrow(file)
+        errors = filter(None, map(self._errors_by_file.get, files))
+        return Retry(math.inf, needs_room=True) if any(map(lacks_room, errors)) else None
 
     async def alerts(self) -> list[Alert]:
         def plan_all(db: sqlite3.Connection) -> list[AttachmentPlan | None]:

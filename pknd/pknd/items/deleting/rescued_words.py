@@ -3,6 +3,7 @@
 The rules are in docs/spec/pages.md, under "Rescued words".
 """
 
+import math
 import sqlite3
 from collections.abc import Collection, Sequence
 from functools import partial
@@ -25,8 +26,8 @@ from pknd.items.publishing.preconditions import Precondition, WriteConflict, sam
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.publishing.write_checks import retraction_draft
+from pknd.items.repairs import Retry
 from pknd.items.versions.item_text import load_versions
-from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -60,7 +61,6 @@ _TEXT_TIMEOUT_SECONDS = 10.0
 
 If that text does not arrive, the private copy also gets lines that were not erased.
 """
-_RETRY_SECONDS = 60.0
 
 
 @value_class
@@ -97,33 +97,30 @@ class ErasedWorkSaver:
         self._awaits_surviving_version = False
         """Whether some item is still waiting for the arrival of the version that survives its erasure."""
 
-    async def run(self, sync: Sync) -> None:
-        """Run the loop that saves the user's erased work as private items.
+    async def is_due(self) -> bool:
+        return bool(await self._env.store.read(lambda db: self._items_to_save(db) or duplicate_copies(db)))
 
-        If several of the user's devices saved the same work, the loop deletes the duplicates.
-        """
+    async def repair(self) -> Retry | None:
+        """Save the user's erased work, and delete the duplicates if several of the user's devices did so."""
         store = self._env.store
-        backup_wakeup = store.changes.wakeup(Topic.RESCUED)
-        backup_or_state_wakeup = store.changes.wakeup(Topic.RESCUED, Topic.STATES)
-        while True:
-            if await store.read(lambda db: has_lost_records(db) or bool(self._items_with_late_edits(db))):
-                await sync.wait_until_caught_up(_TEXT_TIMEOUT_SECONDS)
-                await store.changes.wait_until(
-                    lambda: store.read(_have_surviving_texts_arrived),
-                    Topic.COMMITS,
-                    seconds=_TEXT_TIMEOUT_SECONDS,
-                    gather=_BATCH_DELAY_SECONDS,
-                )
-            items = await store.read(lambda db: sorted({*saved_items(db), *self._items_with_late_edits(db)}))
-            self._awaits_room = False
-            self._awaits_surviving_version = False
-            is_done = all([await self._try_to_save(item) for item in items])
-            for duplicate, first_copy in await store.read(duplicate_copies):
-                await self._delete_duplicate(duplicate, first_copy)
-            wakeup = backup_or_state_wakeup if self._awaits_surviving_version else backup_wakeup
-            if self._awaits_room:
-                store.room.call_when_freed(wakeup.set)
-            await wakeup.wait(None if is_done else _RETRY_SECONDS, debounce=_BATCH_DELAY_SECONDS)
+        if await store.read(lambda db: has_lost_records(db) or bool(self._items_with_late_edits(db))):
+            await store.changes.wait_until(
+                lambda: store.read(_have_surviving_texts_arrived),
+                Topic.COMMITS,
+                seconds=_TEXT_TIMEOUT_SECONDS,
+                gather=_BATCH_DELAY_SECONDS,
+            )
+        self._awaits_room = False
+        self._awaits_surviving_version = False
+        is_done = all([await self._try_to_save(item) for item in await store.read(self._items_to_save)])
+        for duplicate, first_copy in await store.read(duplicate_copies):
+            await self._delete_duplicate(duplicate, first_copy)
+        if is_done and not (self._awaits_room or self._awaits_surviving_version):
+            return None
+        return Retry(math.inf if is_done else None, needs_room=self._awaits_room)
+
+    def _items_to_save(self, db: sqlite3.Connection) -> list[Cid]:
+        return sorted({*saved_items(db), *self._items_with_late_edits(db)})
 
     def _items_with_late_edits(self, db: sqlite3.Connection) -> set[Cid]:
         versions = (version.record for version in late_versions(db, undrafted=True))

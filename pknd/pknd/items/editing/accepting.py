@@ -26,6 +26,7 @@ from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.references import exact_ref, find_record
+from pknd.items.repairs import Retry
 from pknd.items.versions.editors import accepting_device, controls_item
 from pknd.items.versions.item_text import ItemText
 from pknd.items.versions.shown_text import fetch_current_text, fetch_merged_text
@@ -37,12 +38,10 @@ from pknd.items.versions.suggestions import (
     suggestions_among,
 )
 from pknd.items.versions.texts import check_no_conflict_marks, compare_in_thread
-from pknd.network.sync.service import Sync
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.people.future_records import future_dated_items
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import current_version, state_of
@@ -50,13 +49,6 @@ from pknd.storage.store.records.lookup import StoredRecord, stored_versions
 from pknd.storage.store.room import lacks_room
 
 _FETCH_TIMEOUT_SECONDS = 10.0
-_SYNC_CATCH_UP_TIMEOUT_SECONDS = 30
-_RETRY_SECONDS = 60.0
-"""Retry interval for a suggested edit whose attached files are missing.
-
-Polling is needed, since no event tells when a friend's computer can supply the files.
-"""
-_DEBOUNCE_SECONDS = 0.05
 
 
 class SuggestionDecider:
@@ -135,52 +127,47 @@ class SuggestionDecider:
                 await self._publish_decision(suggestion, DECLINED, ())
         return await self._items.show_comment(ref)
 
-    async def run(self, sync: Sync) -> None:
-        """Run the background loop that accepts friends' edits to the user's wiki pages."""
-        store = self._env.store
-        topics = (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
-        change_wakeup = store.changes.wakeup(*topics)
-        change_or_file_wakeup = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
-        while True:
-            await store.pause.wait()
-            # After a restore, the decision on an edit can come later than the edit.
-            await sync.wait_until_caught_up(seconds=_SYNC_CATCH_UP_TIMEOUT_SECONDS)
-            checked_pages, pending_edits = await store.read(self._find_pending_edits)
-            awaits_text = False
-            for record in pending_edits:
-                ref = cid_text(record.id)
-                try:
-                    # An edit that does not merge cleanly is left for the user to decide.
-                    await self.accept(
-                        ref, MergeRequest(), timeout_s=_FETCH_TIMEOUT_SECONDS, is_automatic=True
-                    )
-                except DomainError as error:
-                    if lacks_room(error):
-                        checked_pages.pop(record.item_id, None)
-                        store.room.call_when_freed(change_wakeup.set)
-                    elif error.code == ErrorCode.UNREACHABLE:
-                        checked_pages.pop(record.item_id, None)
-                        awaits_text = True
-                    else:
-                        log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
-            self._last_check_stats_by_page = checked_pages
-            if awaits_text:
-                await change_or_file_wakeup.wait(_RETRY_SECONDS, debounce=_DEBOUNCE_SECONDS)
-            else:
-                await change_wakeup.wait(debounce=_DEBOUNCE_SECONDS)
+    async def is_due(self) -> bool:
+        return await self._env.store.read(self._read_page_stats) != self._last_check_stats_by_page
 
-    def _find_pending_edits(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
-        own_keys = self._env.keys
-        friends = self._publisher.people.readers(TRUSTED)
+    async def repair(self) -> Retry | None:
+        """Accept friends' edits to the user's wiki pages."""
+        checked_pages, pending_edits = await self._env.store.read(self._find_pending_edits)
+        needs_room = False
+        awaits_text = False
+        for record in pending_edits:
+            ref = cid_text(record.id)
+            try:
+                # An edit that does not merge cleanly is left for the user to decide.
+                await self.accept(ref, MergeRequest(), timeout_s=_FETCH_TIMEOUT_SECONDS, is_automatic=True)
+            except DomainError as error:
+                if lacks_room(error):
+                    checked_pages.pop(record.item_id, None)
+                    needs_room = True
+                elif error.code == ErrorCode.UNREACHABLE:
+                    checked_pages.pop(record.item_id, None)
+                    awaits_text = True
+                else:
+                    log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
+        self._last_check_stats_by_page = checked_pages
+        # No event tells when a friend's computer can supply the attached files.
+        return Retry(needs_room=needs_room) if needs_room or awaits_text else None
+
+    def _read_page_stats(self, db: sqlite3.Connection) -> dict[Cid, tuple[int, int]]:
         rows = db.execute(
             "SELECT item, sum(time <= ?), max(rowid) FROM record WHERE item IN ("
             " SELECT item FROM record INDEXED BY record_sealed_remark"
             " WHERE kind IN ('comment', 'rating', 'tagging') AND +kind = 'comment' AND audience = ?"
             " AND author IN (SELECT author FROM person WHERE trust = 'trusted')"
             ") GROUP BY item HAVING max(kind = 'page')",
-            (self._env.now() + MAX_AHEAD_MS, circle_of_one(own_keys.author)),
+            (self._env.now() + MAX_AHEAD_MS, circle_of_one(self._env.keys.author)),
         )
-        checked_pages = {Cid(item): (count, last) for item, count, last in rows}
+        return {Cid(item): (count, last) for item, count, last in rows}
+
+    def _find_pending_edits(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
+        own_keys = self._env.keys
+        friends = self._publisher.people.readers(TRUSTED)
+        checked_pages = self._read_page_stats(db)
         # A version from the future is about to be signed again. An edit on it meanwhile would lose its base.
         future_dated_ids = future_dated_items(db, self._env, self._env.now()) if checked_pages else []
         pending_edits = [

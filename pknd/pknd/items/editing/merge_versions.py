@@ -4,9 +4,6 @@ Normally each reader's machine merges the edits itself. That needs the version o
 A team member who cannot decrypt old versions lacks that version, and so needs the merge version (SPEC, Pages,
 Merging). So does any later reader outside teams. There a merge version also makes the replaced versions past,
 and the owner writes one when a friend has taken a line out of her page.
-
-A merge version is also written where the outline has changed a merge, since earlier releases would read
-another text.
 """
 
 import math
@@ -28,19 +25,16 @@ from pknd.items.publishing.ancestry_records import read_title_and_text
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import WriteConflict
 from pknd.items.publishing.publisher import Publisher
+from pknd.items.repairs import Retry
 from pknd.items.versions.editors import may_edit
 from pknd.items.versions.item_text import load_versions, read_merged_text
-from pknd.network.sync.service import Sync
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import gather_knowledge
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.sync.ancestry_records import items_to_merge
 from pknd.storage.store.records.sync.past import present_versions
-from pknd.storage.store.settings import OWNER_SQL
 
 TURN_SECONDS = 5.0
 """Time that each author waits for the previous author to publish a merged version.
@@ -48,12 +42,8 @@ TURN_SECONDS = 5.0
 The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
 """
 _QUIET_SECONDS = 4.0
-"""Further delay outside teams, so that a run of edits gets one merge version, and a manual merge
-comes first."""
-_DEBOUNCE_SECONDS = 0.5
-_SYNC_CATCH_UP_TIMEOUT_SECONDS = 30.0
+"""Further delay outside teams. A run of edits then gets one version, and a merge by hand comes first."""
 _RETRY_SECONDS = 600.0
-_TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.MERGE_DUE, Topic.REMOVALS, Topic.PEOPLE)
 
 _ReadableEpochs = Mapping[str, set[frozenset[bytes]]]
 """For each circle, what its members without access to the full history can decrypt.
@@ -76,35 +66,20 @@ class MergeVersionPublisher:
         The deadline is dropped if a peer publishes the merge first.
         """
 
-    async def run(self, sync: Sync) -> None:
+    async def is_due(self) -> bool:
+        return bool(await self._env.store.read(partial(_list_candidates, teams=self._find_readable_epochs())))
+
+    async def repair(self) -> Retry | None:
         store = self._env.store
-        changes = store.changes
-        record_changes = changes.wakeup(*_TRIGGER_TOPICS)
-        commit_wakeup = changes.wakeup(Topic.COMMITS)
-        idle_wakeup = changes.wakeup(Topic.PEOPLE, Topic.MERGE_DUE)
-        seen_change_count = -1
-        items = list[Cid]()
-        while True:
-            depends_on_past = bool(await store.read(items_to_merge) or self._find_readable_epochs())
-            if not depends_on_past and not await store.read(_forked_items):
-                await idle_wakeup.wait()
-                continue
-            await store.pause.wait()
-            # A merge version, or the trash, may be among the records that are on their way.
-            await sync.wait_until_caught_up(seconds=_SYNC_CATCH_UP_TIMEOUT_SECONDS)
-            count = changes.count(*_TRIGGER_TOPICS)
-            readable_epochs = self._find_readable_epochs()
-            if count != seen_change_count:
-                seen_change_count = count
-                items = await store.read(lambda db: list({*_forked_items(db), *items_to_merge(db)}))
-            states = await store.read(partial(_read_states, items=items))
-            await self._publish_due_merges(states, readable_epochs)
-            delay = min(self._publish_time_by_heads.values(), default=math.inf) - self._env.monotonic()
-            # No topic signals the arrival of a text.
-            awaits_text = await store.read(partial(_awaits_text, states=states))
-            change_wakeup = record_changes if depends_on_past else idle_wakeup
-            wakeup = commit_wakeup if awaits_text else change_wakeup
-            await wakeup.wait(None if delay == math.inf else max(delay, 0), debounce=_DEBOUNCE_SECONDS)
+        readable_epochs = self._find_readable_epochs()
+        states = await store.read(
+            lambda db: [state_of(db, item) for item in _list_candidates(db, readable_epochs)]
+        )
+        await self._publish_due_merges(states, readable_epochs)
+        if self._publish_time_by_heads or await store.read(partial(_awaits_text, states=states)):
+            next_turn = min(self._publish_time_by_heads.values(), default=math.inf)
+            return Retry(max(next_turn - self._env.monotonic(), 0))
+        return None
 
     def _find_readable_epochs(self) -> _ReadableEpochs:
         epoch_sets_by_circle = {
@@ -146,28 +121,18 @@ class MergeVersionPublisher:
         At position 0 the machine publishes at once. Return None if no member needs the merged version, or if
         the user may not publish that version.
         """
-        if state.circle is None and state.audience != PRIVATE:
+        if state.circle is None:
             return self._queue_position_outside_teams(db, state)
         merged_version_ids = state.text_merge.merged
         own_keys = self._env.keys
         if len(merged_version_ids) < 2 or state.is_trashed or not set(merged_version_ids) <= set(state.heads):
             return None
         heads = load_versions(db, merged_version_ids)
-        people = self._publisher.people
-        if not may_edit(state, people):
-            return None
         authors = list(dict.fromkeys(head.record.author for head in heads))
-        member_epochs = readable_epochs.get(state.circle or "", set())
-        is_author = own_keys.author in authors
-        if not (is_author and self._lacks_base(db, state, heads, member_epochs)):
-            # A member who can read no head must not get the past through a merge version.
-            may_all_read = all(any(head.scope in epochs for head in heads) for epochs in member_epochs)
-            if not (may_all_read and self._is_by_outline(db, state)):
-                return None
-        if not is_author:
-            # The authors may be away, or have an earlier release.
-            members = people.readers(state.audience or PUBLIC)
-            return 2 * len(authors) + sum(member < own_keys.author for member in members)
+        if own_keys.author not in authors or not may_edit(state, self._publisher.people):
+            return None
+        if not self._lacks_base(db, state, heads, readable_epochs[state.circle]):
+            return None
         own_head_record = next(head.record for head in heads if head.record.author == own_keys.author)
         return authors.index(own_keys.author) + (0 if own_head_record.by == own_keys.device else len(authors))
 
@@ -179,24 +144,17 @@ class MergeVersionPublisher:
         member_epochs: Collection[frozenset[bytes]],
     ) -> bool:
         """Tell whether a member can read a head, but not all versions that the merge needs."""
-        needed = load_versions(db, versions_in_plan(state.text_merge.plan)) if member_epochs else []
+        needed = load_versions(db, versions_in_plan(state.text_merge.plan))
+        # A member who can read no head must not get the past through a merge version.
         if not any(
             any(head.scope in epochs for head in heads)
             and not all(version.scope in epochs for version in needed)
             for epochs in member_epochs
         ):
             return False
-        # Equal texts, such as two merge versions, merge without their bases. So none triggers the next.
+        # Equal texts, such as two merge versions, merge without their bases. So these cause no third.
         files = self._env.store.files
         return len({read_text(db, files, head.record, max_bytes=MAX_SHOWN_TEXT_BYTES) for head in heads}) > 1
-
-    def _is_by_outline(self, db: sqlite3.Connection, state: ItemState) -> bool:
-        if self._settled_heads.get(state.item) == state.text_merge.merged:
-            return False
-        merged = read_merged_text(db, self._env.store.files, state.text_merge)
-        if merged is not None and not merged.is_by_outline:
-            self._settled_heads[state.item] = state.text_merge.merged
-        return merged is not None and merged.is_by_outline
 
     def _queue_position_outside_teams(self, db: sqlite3.Connection, state: ItemState) -> int | None:
         """Like `_queue_position`. The user signs only her own words, and those of people whom she trusts."""
@@ -232,7 +190,7 @@ class MergeVersionPublisher:
         needs_base = (
             len({read_title_and_text(db, files, head) for head in heads}) > 1 and not merged.conflicts
         )
-        if not (has_replaced_lines or needs_base or merged.is_by_outline):
+        if not (has_replaced_lines or needs_base):
             self._settled_heads[state.item] = state.heads
             return None
         turn = 0 if is_owner else 1 + authors.index(keys.author)
@@ -262,13 +220,13 @@ def _copied_fields(version: Record) -> tuple[object, ...]:
     return version.audience, version.expires, body.feed, body.annex, body.derived_from, body.speaker
 
 
-def _forked_items(db: sqlite3.Connection) -> list[Cid]:
-    """List the items with several heads, except other people's outside teams, which only they may merge."""
-    rows = db.execute(
-        "SELECT item FROM item_state INDEXED BY state_forked WHERE is_forked AND live AND NOT attached"  # noqa: S608
-        f" AND (circle NOT NULL OR owner = {OWNER_SQL})"
+def _list_candidates(db: sqlite3.Connection, teams: Collection[str]) -> list[Cid]:
+    """List these teams' items with several heads, and the user's with several present versions elsewhere."""
+    query = (
+        "SELECT item FROM item_state INDEXED BY state_forked"
+        " WHERE is_forked AND circle = ? AND live AND NOT attached"
     )
-    return [Cid(item) for (item,) in rows]
+    return [Cid(item) for team in teams for (item,) in db.execute(query, (team,))] + items_to_merge(db)
 
 
 def _awaits_text(db: sqlite3.Connection, states: Sequence[ItemState]) -> bool:
@@ -277,7 +235,3 @@ def _awaits_text(db: sqlite3.Connection, states: Sequence[ItemState]) -> bool:
         return not all(has_text(head.record) for head in load_versions(db, state.heads))
 
     return any(state.text_merge.awaited or lacks_text(state) for state in states)
-
-
-def _read_states(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:
-    return [state_of(db, item) for item in items]

@@ -1,7 +1,6 @@
 """Background task that moves the items which the user put into a folder while somebody else renamed it."""
 
 import sqlite3
-from collections.abc import Awaitable, Callable
 from functools import partial
 
 from pkn_protocol.control.collections import UnmovedItem
@@ -18,7 +17,6 @@ from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of
 from pknd.storage.store.records.folders.renamings import (
@@ -30,33 +28,31 @@ from pknd.storage.store.records.folders.renamings import (
 from pknd.storage.store.records.folders.trees import whole_tree_reader
 from pknd.storage.store.records.items.states import state_of
 
-_MAX_SYNC_WAIT_SECONDS = 30.0
 
+class RenamingFollower:
+    """Repair that moves the items which this computer put under a folder's old name."""
 
-async def follow_renamings(
-    env: Environment, publisher: Publisher, caught_up: Callable[[float], Awaitable[object]]
-) -> None:
-    store = env.store
-    wakeup = store.changes.wakeup(Topic.RENAMINGS)
+    def __init__(self, env: Environment, publisher: Publisher) -> None:
+        self._env = env
+        self._publisher = publisher
 
-    def plan(db: sqlite3.Connection) -> FolderChanges:
+    async def is_due(self) -> bool:
+        return bool((await self._env.store.read(self._plan)).items)
+
+    async def repair(self) -> None:
+        store = self._env.store
+        changes = await store.read(self._plan)
+        for warning in await save_folder_settings(store, self._publisher, changes.folders):
+            log.event("folder.not_followed", LogLevel.WARNING, error=warning.rpartition(": ")[2])
+        async for step in place_items(store, self._publisher, changes.items):
+            if isinstance(step, UnmovedItem):
+                log.event("folder.not_followed", LogLevel.WARNING, item=step.id, error=step.reason)
+
+    def _plan(self, db: sqlite3.Connection) -> FolderChanges:
         changes = FolderChanges()
         for tree in trees_with_renamings(db):
-            _plan_tree(db, changes, tree, publisher.people, env.keys.device, env.now())
+            _plan_tree(db, changes, tree, self._publisher.people, self._env.keys.device, self._env.now())
         return changes
-
-    while True:
-        if (await store.read(plan)).items:
-            await store.pause.wait()
-            # The renaming's own moves may be on their way, and later ones too.
-            await caught_up(_MAX_SYNC_WAIT_SECONDS)
-            changes = await store.read(plan)
-            for warning in await save_folder_settings(store, publisher, changes.folders):
-                log.event("folder.not_followed", LogLevel.WARNING, error=warning.rpartition(": ")[2])
-            async for step in place_items(store, publisher, changes.items):
-                if isinstance(step, UnmovedItem):
-                    log.event("folder.not_followed", LogLevel.WARNING, item=step.id, error=step.reason)
-        await wakeup.wait()
 
 
 def _plan_tree(

@@ -18,7 +18,6 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.tasks import run_with_restarts
-from pknd.base.wakeup import Wakeup
 from pknd.items.editing.plan import SharedEdit
 from pknd.items.live.colleagues import Colleagues
 from pknd.items.live.page import Page, read_draft_start, read_page
@@ -42,7 +41,6 @@ _CONCURRENT_VERSION_WATCH_MS = 24 * 3_600_000
 
 A concurrent version that arrives within this time is merged with the published one.
 """
-_DEBOUNCE_SECONDS = 0.5
 
 
 @value_class
@@ -76,8 +74,6 @@ class LiveEditing:
         """Lock that is held while a `Room` opens or closes, and while a closed page's drafts are deleted."""
         self._last_publication_by_item: dict[Cid, tuple[Cid, int]] = {}
         """For each item, the last version that this machine published from a shared draft, and its time."""
-        self._publication_wakeup = Wakeup()
-        self._changed = env.store.changes.wakeup(Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
 
     async def can_edit_live(self, ref: str) -> bool:
         """Tell whether the user can edit an item in a shared draft."""
@@ -212,7 +208,6 @@ class LiveEditing:
             lambda db: mark_batches_published(db, item, read_draft_clock(shared.draft_field))
         )
         self._last_publication_by_item[item] = parse_cid(publish_reply.id), self._env.now()
-        self._publication_wakeup.set()
         if not await self._merge_concurrent_versions(item, is_new=True):
             return publish_reply
         # The warning of rival versions is older than the merge.
@@ -239,20 +234,19 @@ class LiveEditing:
                 return True
         return False
 
-    async def run(self) -> None:
-        """Merge newly published versions with concurrent ones from the same draft. Runs until cancelled."""
-        while True:
-            now = self._env.now()
-            self._last_publication_by_item = {
-                item: publication
-                for item, publication in self._last_publication_by_item.items()
-                if publication[1] + _CONCURRENT_VERSION_WATCH_MS > now
-            }
-            for item in list(self._last_publication_by_item):
-                await self._merge_concurrent_versions(item)
-            await (self._changed if self._last_publication_by_item else self._publication_wakeup).wait(
-                debounce=_DEBOUNCE_SECONDS
-            )
+    async def is_due(self) -> bool:
+        now = self._env.now()
+        self._last_publication_by_item = {
+            item: publication
+            for item, publication in self._last_publication_by_item.items()
+            if publication[1] + _CONCURRENT_VERSION_WATCH_MS > now
+        }
+        return bool(self._last_publication_by_item)
+
+    async def repair(self) -> None:
+        """Merge newly published versions with concurrent ones from the same draft."""
+        for item in list(self._last_publication_by_item):
+            await self._merge_concurrent_versions(item)
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
         room = self._rooms.get(message.item)

@@ -25,11 +25,10 @@ from pkn_protocol.text.replaced_lines import ReplacedLines, copies_absent_words
 from pknd.base import log
 from pknd.base.errors import ComputerRemoved, DomainError
 from pknd.items.publishing.write_checks import UnsignedRecord, WriteChecks, sign_draft
+from pknd.items.repairs import NEXT_BATCH, Retry
 from pknd.items.versions.item_text import load_full_history, load_versions, read_merged_text
-from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import owner_of, state_of
@@ -40,7 +39,6 @@ from pknd.storage.store.social.people import devices_without_past
 
 _BATCH_ITEMS = 20
 _MAX_COMPARED_VERSIONS = 64
-_CATCH_UP_SECONDS = 30.0
 
 
 class AncestryWriter:
@@ -172,18 +170,32 @@ def read_title_and_text(db: sqlite3.Connection, files: BlockFiles, version: Reco
     return f"{body.title}\n{body.excerpt if text is None else text}"
 
 
-async def write_queued_ancestry_records(
-    env: Environment, people: CurrentView, sync: Sync, announce: Callable[[Sequence[Record]], None]
-) -> None:
-    """Keep writing the ancestry records that no edit on this device has written, until the daemon stops."""
+class QueuedAncestryRecords:
+    """Repair that writes the ancestry records that no edit on this device has written."""
 
-    def is_due(db: sqlite3.Connection) -> bool:
-        return ancestry_records.has_items_lacking_ancestry(db) and may_write_ancestry_records(db, env)
+    def __init__(
+        self, env: Environment, people: CurrentView, announce: Callable[[Sequence[Record]], None]
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._announce = announce
 
-    def write_batch(db: sqlite3.Connection) -> list[Record]:
-        checks = WriteChecks(db, env, people.view)
-        writer = AncestryWriter(db, env, checks)
-        for item in ancestry_records.take_items_lacking_ancestry(db, _BATCH_ITEMS) if is_due(db) else ():
+    async def is_due(self) -> bool:
+        return await self._env.store.read(self._has_work)
+
+    async def repair(self) -> Retry | None:
+        self._announce(await self._env.store.write(self._write_batch))
+        return NEXT_BATCH if await self.is_due() else None
+
+    def _has_work(self, db: sqlite3.Connection) -> bool:
+        return ancestry_records.has_items_lacking_ancestry(db) and may_write_ancestry_records(db, self._env)
+
+    def _write_batch(self, db: sqlite3.Connection) -> list[Record]:
+        if not self._has_work(db):
+            return []
+        checks = WriteChecks(db, self._env, self._people.view)
+        writer = AncestryWriter(db, self._env, checks)
+        for item in ancestry_records.take_items_lacking_ancestry(db, _BATCH_ITEMS):
             try:
                 writer.catch_up(item)
             except ComputerRemoved:
@@ -193,16 +205,10 @@ async def write_queued_ancestry_records(
                 log.event("ancestry.not_written", LogLevel.WARNING, item=cid_text(item), error=error.code)
         return checks.to_announce
 
-    wakeup = env.store.changes.wakeup(Topic.ANCESTRY_DUE, Topic.OWN_STATE)
+
+async def state_that_past_is_kept(env: Environment) -> None:
+    """Tell the user's other computers that this one keeps what is past, for which they wait."""
     statement = KEEPS_PAST.of(env.keys.device)
     if not await env.store.read(statement.exists):
         # A backup has it too, so a restored home does not wait for the computer that wrote the backup.
         await env.store.write(lambda db: statement.put(db, b""))
-    while True:
-        if await env.store.read(is_due):
-            # Another device's ancestry records may be among the records that are on their way.
-            await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
-        while await env.store.read(is_due):
-            await env.store.pause.wait()
-            announce(await env.store.write(write_batch))
-        await wakeup.wait()

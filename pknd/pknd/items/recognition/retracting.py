@@ -13,30 +13,31 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.write_checks import retraction_draft
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.store import Store
 
 
-async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
-    """Run a loop that retracts the user's comments with recognised words after they were deleted here.
+class DroppedPartRetractor:
+    """Repair that retracts the user's comments with recognised words that no longer count."""
 
-    The deletion was caused by a drop, a record that deletes other records. Some peers treat these comments as
-    ordinary comments, and delete them only on a retraction.
-    """
-    change_wakeup = store.changes.wakeup(Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
-    while True:
-        for cid, audience in await store.read(
-            lambda db: db.execute("SELECT id, audience FROM dropped_part").fetchall()
-        ):
-            await store.pause.wait()
+    def __init__(self, store: Store, publisher: Publisher) -> None:
+        self._store = store
+        self._publisher = publisher
+
+    async def is_due(self) -> bool:
+        return bool(await self._store.read(_list_dropped_parts))
+
+    async def repair(self) -> None:
+        for cid, audience in await self._store.read(_list_dropped_parts):
+            draft = retraction_draft(audience, cid, in_transaction=partial(_forget_dropped_part, part=cid))
             try:
-                await publisher.commit(
-                    [retraction_draft(audience, cid, in_transaction=partial(_forget_dropped_part, part=cid))]
-                )
+                await self._publisher.commit([draft])
             except DomainError as error:
-                # A team's section may be waiting for a member's removal. The next iteration tries again.
+                # A team's section may be waiting for a member's removal, which causes the next try.
                 log.event("recognition.not_retracted", LogLevel.INFO, part=cid_text(cid), error=error.code)
-        await change_wakeup.wait()
+
+
+def _list_dropped_parts(db: sqlite3.Connection) -> list[tuple[Cid, str | None]]:
+    return db.execute("SELECT id, audience FROM dropped_part").fetchall()
 
 
 def _forget_dropped_part(db: sqlite3.Connection, part: Cid) -> None:

@@ -14,9 +14,9 @@ from pkn_protocol.records.relayed import KIND, carried
 from pknd.base import log
 from pknd.items.publishing.ancestry_records import AncestryWriter, may_write_ancestry_records
 from pknd.items.publishing.write_checks import UnsignedRecord, WriteChecks, retraction_draft, sign_draft
+from pknd.items.repairs import NEXT_BATCH, Retry
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.admission.relayed import (
     PendingRelay,
     is_relayed_by_user,
@@ -28,11 +28,6 @@ from pknd.storage.store.records.admission.relayed import (
 
 _BATCH_SIZE = 16
 """Number of comments and ratings forwarded in one transaction. Such a transaction takes about 10 ms."""
-_DEBOUNCE_SECONDS = 0.05
-"""Delay before forwarding.
-
-The delay lets a burst of records be handled together, and lets the user's own records be sent first.
-"""
 
 
 class RemarkRelay:
@@ -48,18 +43,13 @@ class RemarkRelay:
         self._announce_records = announce
         self._people = people
 
-    async def run(self) -> None:
-        """Keep forwarding readers' comments and ratings until the daemon stops."""
-        change_wakeup = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
-        while True:
-            # Pending work is derived from the stored records, so a restart neither repeats nor loses any.
-            while await self._env.store.read(self._has_pending_work):
-                await self._env.store.pause.wait()
-                records = await self._env.store.write(self._write_batch)
-                if not records:
-                    break
-                self._announce_records(records)
-            await change_wakeup.wait(debounce=_DEBOUNCE_SECONDS)
+    async def is_due(self) -> bool:
+        return await self._env.store.read(self._has_pending_work)
+
+    async def repair(self) -> Retry | None:
+        records = await self._env.store.write(self._write_batch)
+        self._announce_records(records)
+        return NEXT_BATCH if records and await self.is_due() else None
 
     def _has_pending_work(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author

@@ -31,8 +31,6 @@ class ItemText:
     title: str
     tags: tuple[str, ...]
     media_type: str
-    is_by_outline: bool = False
-    """Whether a peer that merges by lines alone reads another text."""
 
     @property
     def ids(self) -> tuple[Cid, ...]:
@@ -77,7 +75,7 @@ def read_merged_text(db: sqlite3.Connection, files: BlockFiles, wording: TextMer
     except TooDifferent:
         return read_merged_text(db, files, wording_of(merged[0].record))
     media_type = mergeable_type(merged[0].record) or ""
-    return ItemText(merged, result.text, wording.title, wording.tags, media_type, result.is_by_outline)
+    return ItemText(merged, result.text, wording.title, wording.tags, media_type)
 
 
 def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemText | None:

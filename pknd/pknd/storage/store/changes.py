@@ -174,7 +174,6 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
     Topic.ANCESTRY_DUE: ("INSERT ON unbridged_item",),
     Topic.MERGE_DUE: (
         "INSERT ON unjoined_item",
-        "UPDATE OF is_forked ON item_state",
         "INSERT ON record WHEN new.item IN (SELECT item FROM unjoined_item)",
     ),
     Topic.DRAFTS: (

@@ -2,7 +2,7 @@
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -30,17 +30,14 @@ from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.publishing.write_checks import retraction_draft
+from pknd.items.repairs import Retry
 from pknd.items.versions.item_text import load_versions
 from pknd.items.versions.successors import find_replaced_ids
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.sources.source_files import has_sources, put_sources
-
-_CATCH_UP_SECONDS = 30.0
-_MIN_RETRY_SECONDS = 1.0
 
 
 class DuplicateItems:
@@ -50,21 +47,13 @@ class DuplicateItems:
         self._env = env
         self._publisher = publisher
 
-    async def run(self, catch_up: Callable[[float], Awaitable[None]]) -> None:
-        """Keep ending the untouched copies of items from the user's other computers."""
-        store = self._env.store
-        wakeup = store.changes.wakeup(Topic.OTHER_DEVICES_ITEMS)
-        delay = _MIN_RETRY_SECONDS
-        while True:
-            should_retry = False
-            if await store.read(self._has_work):
-                # A comment on a spare copy may be among the records that are on their way.
-                await catch_up(_CATCH_UP_SECONDS)
-                await store.pause.wait()
-                await undo_stranded_merges(self._env, self._publisher)
-                should_retry = await self._retract_certain_duplicates()
-            delay = 2 * delay if should_retry else _MIN_RETRY_SECONDS
-            await wakeup.wait(delay if should_retry else None)
+    async def is_due(self) -> bool:
+        return await self._env.store.read(self._has_work)
+
+    async def repair(self) -> Retry | None:
+        """End the untouched copies of items from the user's other computers."""
+        await undo_stranded_merges(self._env, self._publisher)
+        return Retry() if await self._retract_certain_duplicates() else None
 
     def _has_work(self, db: sqlite3.Connection) -> bool:
         if not has_met_other_device(db):
