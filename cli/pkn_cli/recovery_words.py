@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Callable
+from itertools import batched
 
 import click
 
@@ -19,8 +20,8 @@ _MAX_INPUT_CHARS = 4096
 
 def print_recovery_words(words: str, *, to_stderr: bool = False) -> None:
     numbered = [f"{number:2} {word:10}" for number, word in enumerate(words.split(), 1)]
-    for start in range(0, len(numbered), _WORDS_PER_LINE):
-        click.echo("  ".join(numbered[start : start + _WORDS_PER_LINE]).rstrip(), err=to_stderr)
+    for line in batched(numbered, _WORDS_PER_LINE):
+        click.echo("  ".join(line).rstrip(), err=to_stderr)
 
 
 def prompt_recovery_words() -> str:

@@ -1,6 +1,7 @@
 """The JSON that describes items, people and comments to an assistant."""
 
 from collections.abc import Iterable
+from itertools import batched
 from typing import Any
 
 from pkn_cli.client import JsonObject
@@ -33,13 +34,10 @@ class ReplyBuilder:
         self._brief = brief
         self._web = client.call(WEB_ADDRESS)
         self._has_addresses = False
-        ids = tuple(dict.fromkeys(item.item for item in items))
-        batches = (
-            ids[start : start + MAX_AUTHORSHIP_ITEMS] for start in range(0, len(ids), MAX_AUTHORSHIP_ITEMS)
-        )
+        ids = dict.fromkeys(item.item for item in items)
         self.authorship = {
             authorship.item: authorship
-            for batch in batches
+            for batch in batched(ids, MAX_AUTHORSHIP_ITEMS)
             for authorship in client.call(AUTHORSHIP, AuthorshipRequest(batch)).items
         }
 

@@ -6,6 +6,7 @@ import selectors
 import sys
 import threading
 from collections.abc import Iterable
+from itertools import batched
 
 assert sys.platform == "win32"
 
@@ -45,11 +46,7 @@ class _ManySocketsSelector(selectors.SelectSelector):
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if len(self.get_map()) <= _MAX_SOCKETS_PER_SELECT:
             return super().select(timeout)
-        keys = list(self.get_map().values())
-        first, *others = (
-            keys[start : start + _MAX_SOCKETS_PER_SELECT]
-            for start in range(0, len(keys), _MAX_SOCKETS_PER_SELECT)
-        )
+        first, *others = batched(self.get_map().values(), _MAX_SOCKETS_PER_SELECT)
         ready = [key_and_events for group in others for key_and_events in _select_ready(group, 0)]
         seconds = _POLL_SECONDS if timeout is None else min(max(timeout, 0), _POLL_SECONDS)
         return [*ready, *_select_ready(first, 0 if ready else seconds)]

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import field
 from heapq import heapify, heappop, heappush
+from itertools import batched
 
 from pkn_protocol.channel.messages import MAX_FETCHED_RECORDS, Tree
 from pkn_protocol.gossip.effects import Charge, Effect, SendGraft
@@ -240,8 +241,8 @@ class Grafts:
                     for short_id in short_ids:
                         self._missing.asked_beside(Name(author, short_id), device)
                 effects += (
-                    SendGraft(device, author, tuple(short_ids[offset : offset + MAX_FETCHED_RECORDS]), tree)
-                    for offset in range(0, len(short_ids), MAX_FETCHED_RECORDS)
+                    SendGraft(device, author, batch, tree)
+                    for batch in batched(short_ids, MAX_FETCHED_RECORDS)
                 )
         for device, record_keys in due_requests.in_vain.items():
             neighbour = self._neighbours.get(device)

@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from enum import StrEnum
 from hashlib import blake2b, sha256, shake_256
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records import xchacha
 from pkn_protocol.records.cbor import CidLink, Value, decode, encode
 from pkn_protocol.records.circles import grant_boxes
@@ -290,7 +291,7 @@ def split_evenly(data: bytes, size: int, limit: int) -> list[bytes]:
     """Split data into at most `limit` pieces of exactly `size` bytes. Raises BadFile."""
     if len(data) % size or len(data) > size * limit:
         raise BadFile("an entry is cut off, or there are too many")
-    return [data[offset : offset + size] for offset in range(0, len(data), size)]
+    return split_bytes(data, size)
 
 
 def write_fields(**fields: Value) -> bytes:

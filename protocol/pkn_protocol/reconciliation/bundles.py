@@ -17,8 +17,8 @@ from pkn_protocol.channel.messages import (
     Parts,
     RowIds,
 )
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.reconciliation.rows import NAME_BYTES
-from pkn_protocol.reconciliation.short_ids import cut
 
 _PART_OVERHEAD_BYTES, _BYTES_PER_PERIOD = 48, 5
 """The most bytes that a part takes besides its data, and that each period of a group takes."""
@@ -30,7 +30,7 @@ def groups_messages(
     number: int, names: bytes, groups: Sequence[Group], rest: Sequence[Part]
 ) -> Iterator[Groups | Parts]:
     """Yield the `Groups` messages with `names` and `groups`, then `Parts` messages with `rest`."""
-    *full_chunks, last_chunk = cut(names, _NAMES_PER_MESSAGE * NAME_BYTES) or [b""]
+    *full_chunks, last_chunk = split_bytes(names, _NAMES_PER_MESSAGE * NAME_BYTES) or [b""]
     for chunk in full_chunks:
         yield Groups(number, chunk, (), more=True)
     for bundle, has_more_bundles in _split_into_bundles(groups):

@@ -7,12 +7,13 @@ import numpy as np
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.messages import Form, Group, IdsAsk, Part
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.number_sets import are_among
 from pkn_protocol.reconciliation.groups import UNIT_BYTES, IdTable, in_parts, whole_data
 from pkn_protocol.reconciliation.pace import FIRST_SYMBOLS, next_symbols
 from pkn_protocol.reconciliation.rateless import Decoder
 from pkn_protocol.reconciliation.rows import MAX_COMPARED_ROWS, Key
-from pkn_protocol.reconciliation.short_ids import are_distinct, cut, short_ids, shorts_of
+from pkn_protocol.reconciliation.short_ids import are_distinct, short_ids, shorts_of
 from pkn_protocol.reconciliation.siphash import Words
 from pkn_protocol.reconciliation.symbols import SYMBOL_BYTES, Symbols
 from pkn_protocol.records.ids import Cid, ShortId, cid_digest, record_cid, short_id
@@ -45,7 +46,7 @@ class _GroupState:
         Raises:
             ChannelError: the list holds something twice.
         """
-        peer_id_set = dict.fromkeys(cut(bytes(self.data), UNIT_BYTES[self.form]))
+        peer_id_set = dict.fromkeys(split_bytes(bytes(self.data), UNIT_BYTES[self.form]))
         if len(peer_id_set) != self.peer_id_count:
             raise ChannelError(CloseCode.BAD_MESSAGE, "a list with the same id twice")
         own_id_set = dict.fromkeys(own_ids)

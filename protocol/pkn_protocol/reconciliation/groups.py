@@ -13,6 +13,7 @@ import numpy as np
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.messages import MAX_DATA_BYTES, MAX_PERIODS, Form, Group, IdsAsk, Part
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.reconciliation.pace import MAX_REQUESTS_PER_SET, first_symbols, most_symbols
 from pkn_protocol.reconciliation.rateless import Encoder
 from pkn_protocol.reconciliation.rows import Key
@@ -80,8 +81,8 @@ def whole_data(form: Form, ids: Sequence[Cid]) -> bytes:
 def in_parts(group: int, form: Form, data: bytes) -> Iterator[Part]:
     """Split one group's data into parts that fit into messages. Yield at least one part."""
     size = MAX_DATA_BYTES // UNIT_BYTES[form] * UNIT_BYTES[form]
-    for offset in range(0, max(1, len(data)), size):
-        yield Part(group, form, data[offset : offset + size])
+    for chunk in split_bytes(data, size) or [b""]:
+        yield Part(group, form, chunk)
 
 
 class GroupSource:

@@ -9,6 +9,7 @@ from hashlib import sha256
 
 import numpy as np
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.reconciliation.siphash import Words
 from pkn_protocol.records.ids import Cid, ShortId, cid_digest, short_id
 
@@ -24,7 +25,7 @@ def shorts_of(ids: Sequence[Cid]) -> Words:
 
 def short_ids(words: Words) -> tuple[ShortId, ...]:
     """Convert an array of 64-bit integers back to short ids."""
-    return tuple(ShortId(data) for data in cut(words.astype("<u8").tobytes(), 8))
+    return tuple(ShortId(data) for data in split_bytes(words.astype("<u8").tobytes(), 8))
 
 
 def are_distinct(words: Words) -> bool:
@@ -34,8 +35,3 @@ def are_distinct(words: Words) -> bool:
 def print_of(ids: Sequence[Cid]) -> bytes:
     """Return the fingerprint of a set of ids, which tells sets apart even if their short ids are equal."""
     return sha256(b"".join(sorted(map(cid_digest, ids)))).digest()[:PRINT_BYTES]
-
-
-def cut(data: bytes, size: int) -> list[bytes]:
-    """Split bytes into chunks of `size`. The last chunk may be shorter."""
-    return [data[offset : offset + size] for offset in range(0, len(data), size)]

@@ -5,6 +5,7 @@ from dataclasses import asdict
 from operator import attrgetter
 from typing import Any, NamedTuple
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import BadField, Fields, checked_link, checked_text
@@ -291,7 +292,7 @@ def _read_grant(fields: Fields) -> Grant:
     packed = fields.bytes("boxes", BOX_BYTES, BOX_BYTES * limits.GRANT_BOXES)
     if len(packed) % BOX_BYTES:
         raise BadField(f"boxes: a multiple of {BOX_BYTES} bytes is expected")
-    boxes = tuple(packed[offset : offset + BOX_BYTES] for offset in range(0, len(packed), BOX_BYTES))
+    boxes = tuple(split_bytes(packed, BOX_BYTES))
     sealed_earlier_keys = fields.optional_bytes("earlier", 1, _MAX_EARLIER_KEYS_BYTES) or b""
     part = fields.optional_integer("part", 1, 65535) or 0
     owner = fields.optional_bytes(_GRANT_OWNER_FIELD, KEY_BYTES, KEY_BYTES)

@@ -6,6 +6,7 @@ Earlier programs store this kind without reading it, so it is decoded as an unkn
 import struct
 from collections.abc import Iterable, Sequence
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import BadField, checked_link
 from pkn_protocol.records.ids import Cid
@@ -23,7 +24,7 @@ _INSERTION_HEADER = struct.Struct(">QI")
 def hidden_fields(about: Cid, insertions: Sequence[Insertion]) -> list[dict[str, Value]]:
     """Build the fields of the records that store the hidden comments of the version `about`."""
     data = b"".join(_INSERTION_HEADER.pack(offset, len(text)) + text for offset, text in insertions)
-    parts = [data[offset : offset + PART_BYTES] for offset in range(0, len(data), PART_BYTES)]
+    parts = split_bytes(data, PART_BYTES)
     return [
         {"about": CidLink(about), "part": number, "parts": len(parts), "data": part}
         for number, part in enumerate(parts)

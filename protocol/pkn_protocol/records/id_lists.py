@@ -1,7 +1,9 @@
 """Lists of record ids in a field of a sealed record (SPEC, Keeping a circle's work)."""
 
 from collections.abc import Iterable
+from itertools import batched
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import Cid, cid_digest, record_cid
 
@@ -16,9 +18,7 @@ def packed_ids(ids: Iterable[Cid]) -> list[bytes]:
     Each byte string fits into the field `ids` of one record.
     """
     digests = sorted({cid_digest(cid) for cid in ids})
-    return [
-        b"".join(digests[offset : offset + IDS_PER_LIST]) for offset in range(0, len(digests), IDS_PER_LIST)
-    ]
+    return [b"".join(batch) for batch in batched(digests, IDS_PER_LIST)]
 
 
 def read_ids(fields: Fields) -> tuple[Cid, ...]:
@@ -26,6 +26,4 @@ def read_ids(fields: Fields) -> tuple[Cid, ...]:
     data = fields.bytes("ids", 0, IDS_PER_LIST * _DIGEST_BYTES)
     if len(data) % _DIGEST_BYTES:
         raise BadField("ids: a digest is cut off")
-    return tuple(
-        record_cid(data[offset : offset + _DIGEST_BYTES]) for offset in range(0, len(data), _DIGEST_BYTES)
-    )
+    return tuple(map(record_cid, split_bytes(data, _DIGEST_BYTES)))

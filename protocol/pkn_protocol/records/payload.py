@@ -8,7 +8,9 @@ tree has as few levels as possible, so each size of payload has exactly one vali
 """
 
 from collections.abc import Sequence
+from itertools import batched
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records import xchacha
 from pkn_protocol.records.cbor import BadEncoding, CidLink, decode, encode
 from pkn_protocol.records.fields import BadField, Fields, checked_integer, checked_link, checked_list
@@ -89,8 +91,7 @@ def build_tree(leaves: Sequence[ManifestEntry]) -> tuple[Cid, list[tuple[Cid, by
     level = list(leaves)
     while len(level) > 1:
         parents: list[ManifestEntry] = []
-        for start in range(0, len(level), FAN_OUT):
-            children = level[start : start + FAN_OUT]
+        for children in batched(level, FAN_OUT):
             block = encode({"entries": [[CidLink(entry.cid), entry.length] for entry in children], "v": 1})
             cid = dag_cbor_cid(block)
             manifests.append((cid, block))
@@ -162,7 +163,7 @@ def open_chunk(key: bytes, number: int, block: bytes) -> bytes:
 def cut(data: bytes, *, key: bytes | None) -> list[bytes]:
     """Split a payload in memory into its leaf blocks, and encrypt them if there is a key."""
     chunk_bytes = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
-    chunks = [data[offset : offset + chunk_bytes] for offset in range(0, len(data), chunk_bytes)] or [b""]
+    chunks = split_bytes(data, chunk_bytes) or [b""]
     if key is None:
         return chunks
     return [seal_chunk(key, number, chunk) for number, chunk in enumerate(chunks)]

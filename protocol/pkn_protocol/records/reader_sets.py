@@ -8,6 +8,7 @@ from hashlib import blake2b
 import nacl.bindings
 import nacl.exceptions
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, decode, encode
@@ -66,7 +67,7 @@ def pack_readers(readers: Iterable[AuthorId]) -> bytes:
 
 def unpack_reader_set(owner: AuthorId, audience: str, packed: bytes) -> ReaderSet | None:
     """Decode a list of readers. Return None unless it is the list that `audience` stands for."""
-    readers = frozenset(AuthorId(packed[at : at + KEY_BYTES]) for at in range(0, len(packed), KEY_BYTES))
+    readers = frozenset(map(AuthorId, split_bytes(packed, KEY_BYTES)))
     if len(packed) != len(readers) * KEY_BYTES or not 1 < len(readers) <= MAX_NAMED_READERS:
         return None
     reader_set = ReaderSet(owner, readers)

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from hashlib import blake2b
 from urllib.parse import unquote
 
+from pkn_protocol.chunks import split_bytes
+
 KEY_BYTES = 4
 """The length of a link's key, which needs to be unique only within one text.
 
@@ -62,8 +64,7 @@ def hash_former_name(key: str) -> bytes:
 
 def split_former_names(formerly: bytes | None) -> list[bytes]:
     """Split the field `formerly` into its hashes."""
-    data = formerly or b""
-    return [data[offset : offset + HANDLE_BYTES] for offset in range(0, len(data), HANDLE_BYTES)]
+    return split_bytes(formerly or b"", HANDLE_BYTES)
 
 
 def is_open(target: bytes) -> bool:
@@ -90,9 +91,4 @@ def pack_targets(table: Mapping[bytes, bytes], room: int) -> bytes:
 
 def unpack_targets(packed: bytes | None) -> dict[bytes, bytes]:
     """Parse a packed table into a map from each link's key to the link's target."""
-    data = packed or b""
-    starts = range(0, len(data), ENTRY_BYTES)
-    return {
-        data[offset : offset + KEY_BYTES]: data[offset + KEY_BYTES : offset + ENTRY_BYTES]
-        for offset in starts
-    }
+    return {entry[:KEY_BYTES]: entry[KEY_BYTES:] for entry in split_bytes(packed or b"", ENTRY_BYTES)}

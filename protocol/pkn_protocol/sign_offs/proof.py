@@ -11,6 +11,7 @@ from hashlib import sha256
 from itertools import zip_longest
 from typing import Any
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.control.sign_offs import APPROVED, READ, CheckedFile, CheckedMark, CheckedVersion
 from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import BadEncoding
@@ -188,9 +189,7 @@ def _check_seal(lines: Sequence[bytes]) -> _Seal:
         has_valid_time = isinstance(seal.time, int) and 0 <= seal.time <= limits.TIME_MOST
         if not (has_valid_time and verify(seal.device_key, _SIGNATURE_DOMAIN + lines[-2], signature)):
             raise ValueError
-    sealed_digests = [
-        digests[offset : offset + _DIGEST_BYTES] for offset in range(0, len(digests), _DIGEST_BYTES)
-    ]
+    sealed_digests = split_bytes(digests, _DIGEST_BYTES)
     for number, (line, digest) in enumerate(zip_longest(lines[:-2], sealed_digests), 1):
         if line is None or (
             sha256(line).digest() != digest and sha256(line).digest() in sealed_digests[number:]

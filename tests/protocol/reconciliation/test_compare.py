@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.reconciliation import compare
 from pkn_protocol.reconciliation.compare import (
     MAX_LISTED_IDS,
@@ -25,7 +26,6 @@ from pkn_protocol.reconciliation.compare import (
 )
 from pkn_protocol.reconciliation.pace import MAX_REQUESTS_PER_SET
 from pkn_protocol.reconciliation.rows import Key, comparison_key, root_of
-from pkn_protocol.reconciliation.short_ids import cut
 from pkn_protocol.reconciliation.siphash import siphash
 from pkn_protocol.reconciliation.sums import HOUR_MS
 from pkn_protocol.reconciliation.symbols import advance
@@ -197,7 +197,7 @@ def test_ids_ground_for_a_key_cost_their_author_alone() -> None:
         tried = chance.integers(0, 2**64 - 1, 2**20, dtype=np.uint64)
         indices, _ = advance(np.zeros(len(tried), np.uint64), siphash(key, tried))
         starts = tried[indices > 1000].astype("<u8").tobytes()
-        found += [record_cid(start + bytes(24)) for start in cut(starts, 8)]
+        found += [record_cid(start + bytes(24)) for start in split_bytes(starts, 8)]
     spoilt, honest = (b"", author(1), 671), (b"", author(2), 671)
     one, other = two_sides({spoilt: (500, 5, 5), honest: (2000, 20, 20)})
     usual = meet(one, other)

@@ -4,7 +4,7 @@ vouches."""
 import sqlite3
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import accumulate, count
+from itertools import accumulate, batched, count
 from random import Random
 
 from bench.payloads import text_payload
@@ -16,7 +16,6 @@ from pkn_protocol.trust.graph import distances, introducers, weights
 from pknd.search.indexing.background_indexing import analyse_pending_comments, index_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
-from pknd.storage.store.rows import slice_into_batches
 from tests.sim.people import make_ties
 from tests.sim.settings import Settings
 from tests.support.people import NOW, Person
@@ -144,7 +143,7 @@ class Town:
         return person.record("note", Item(title, (tag,), "en", sketch=sketch, payload=text_payload(text)))
 
     def _take(self, records: Iterator[Record] | Sequence[Record]) -> None:
-        for part in slice_into_batches(list(records), 10_000):
+        for part in batched(list(records), 10_000):
             self.db.execute("BEGIN")
             for record in part:
                 assert ingest(self.db, record, now=NOW).status is IngestStatus.ADDED

@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterator, Sequence
 from importlib.resources import files
-from itertools import pairwise
+from itertools import batched, pairwise
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
@@ -102,10 +102,7 @@ class SiteRenderer:
     def _render_lists(
         self, stem: str, title: str, entries: Sequence[SiteEntry]
     ) -> Iterator[tuple[str, bytes]]:
-        parts = [
-            entries[index : index + ENTRIES_PER_LIST]
-            for index in range(0, len(entries) or 1, ENTRIES_PER_LIST)
-        ]
+        parts = list(batched(entries, ENTRIES_PER_LIST)) or [()]
         paths = ["", f"{stem}.html", *(f"{stem}.{number}.html" for number in range(2, len(parts) + 1)), ""]
         for index, part in enumerate(parts):
             newer, path, older = paths[index : index + 3]

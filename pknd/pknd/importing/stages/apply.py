@@ -5,7 +5,7 @@ import sqlite3
 from collections.abc import AsyncGenerator, Collection, Container, Mapping, Sequence
 from contextlib import aclosing, suppress
 from functools import partial
-from itertools import chain
+from itertools import batched, chain
 from pathlib import Path
 
 from pkn_protocol.control.steps import joined
@@ -326,8 +326,8 @@ async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> 
     properties = await job.env.store.read(
         lambda db: [draft for plan in unchanged.values() for draft in drafts_for_unchanged_file(db, plan)]
     )
-    for start in range(0, len(properties), _PROPERTIES_PER_COMMIT):
-        await job.publisher.commit(properties[start : start + _PROPERTIES_PER_COMMIT])
+    for batch in batched(properties, _PROPERTIES_PER_COMMIT):
+        await job.publisher.commit(batch)
     old_and_new_paths = [
         (plan.moved_from, plan.file.path) for plan in unchanged.values() if plan.moved_from is not None
     ]

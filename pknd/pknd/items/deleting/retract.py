@@ -5,6 +5,7 @@ import sqlite3
 from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import batched
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
@@ -65,7 +66,6 @@ from pknd.storage.store.records.items.audience_changes import (
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
 from pknd.storage.store.room import lacks_room
-from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.settings import UNNARROWED_FILE
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.gone_files import gone_below, gone_from
@@ -190,8 +190,8 @@ class Retractor:
         remaining_items = {target.item for target in targets}
         # Older copies go first, since a second call would not find them. The reply lists them last.
         for batch in (
-            *slice_into_batches(pre_move_targets, _BATCH_SIZE),
-            *slice_into_batches(requested_targets, _BATCH_SIZE),
+            *batched(pre_move_targets, _BATCH_SIZE),
+            *batched(requested_targets, _BATCH_SIZE),
         ):
             remaining_items -= {target.item for target in batch}
             batch_attachments = [

@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import AsyncIterator, Sequence
 from functools import partial
 from hashlib import blake2b
+from itertools import batched
 
 from pkn_protocol.amounts import count, summarise_names
 from pkn_protocol.control.errors import ErrorCode
@@ -37,7 +38,6 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.drafts import draft_rows, read_step_tree
 from pknd.storage.store.private_drafts import erase_words_in_draft, private_drafts
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.store import Store
 
 _BATCH_SIZE = 50
@@ -113,7 +113,7 @@ class WordSearch:
         items += (
             note for note, circle in self._circle_by_history.items() if circle in self._searched_circles
         )
-        for number, batch in enumerate(slice_into_batches(items, _BATCH_SIZE)):
+        for number, batch in enumerate(batched(items, _BATCH_SIZE)):
             yield Progress(
                 number * _BATCH_SIZE,
                 len(items),

@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from dataclasses import field, replace
 from functools import partial
+from itertools import batched
 
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.work import Progress
@@ -25,7 +26,6 @@ from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folders.folder_settings import folder_setting_of
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.store import Store
 
 _BATCH_SIZE = 100
@@ -105,7 +105,7 @@ async def place_items(
         ]
 
     placed_count = 0
-    for batch in slice_into_batches(list(placements), _BATCH_SIZE):
+    for batch in batched(placements, _BATCH_SIZE):
         await publisher.commit_plan(partial(plan, items=batch))
         for unmoved_item in await store.read(partial(find_unmoved, items=batch)):
             yield unmoved_item
@@ -139,7 +139,7 @@ async def save_folder_settings(
         return drafts
 
     warnings = []
-    for batch in slice_into_batches(list(folders), _BATCH_SIZE):
+    for batch in batched(folders, _BATCH_SIZE):
         if drafts := await store.read(partial(plan, keys=batch)):
             await publisher.commit(list(drafts.values()))
             for _, path in await store.read(partial(plan, keys=list(drafts))):

@@ -9,6 +9,7 @@ import os
 import sqlite3
 from collections.abc import AsyncGenerator, Container, Iterable, Mapping, Sequence
 from functools import partial
+from itertools import batched
 from typing import NamedTuple
 
 from pkn_protocol.control.collections import UnmovedItem
@@ -47,7 +48,6 @@ from pknd.storage.store.records.items.places import BLANK_FRONT_NAME, is_blank_f
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.visibility import visible_sql
-from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.sources.source_files import sources_of
 
 MAX_FOLDER_NAME_CHARS = 100
@@ -206,7 +206,7 @@ class Folders:
 
         store = self._env.store
         publisher = self._publisher
-        for number, items in enumerate(slice_into_batches(list(placements), _RECORDS_PER_COMMIT)):
+        for number, items in enumerate(batched(placements, _RECORDS_PER_COMMIT)):
             yield Progress(number * _RECORDS_PER_COMMIT, len(placements))
             await publisher.commit_plan(partial(draft_placements, items=items))
             for unmoved_item in await store.read(partial(find_unmoved, items=items)):

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import batched
 from pathlib import Path
 
 from pkn_protocol.alerts import AlertKind
@@ -178,8 +179,7 @@ class OriginalCopier:
         try:
             await asyncio.to_thread(check_room_for_copy, files, original.uncopied_bytes)
             blocks = await self._store.read(lambda db: db.execute(query, (original.row,)).fetchall())
-            for start in range(0, len(blocks), _BLOCKS_PER_COMMIT):
-                batch = blocks[start : start + _BLOCKS_PER_COMMIT]
+            for batch in batched(blocks, _BLOCKS_PER_COMMIT):
                 with files.sparing([cid for _, cid in batch]):
                     copy = await asyncio.to_thread(self._copy_blocks, original, batch)
                     await self._store.write(partial(adopt_block_files, cids=list(copy.sizes)))

@@ -4,6 +4,7 @@ import math
 import sqlite3
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from functools import partial
+from itertools import batched
 from typing import NamedTuple
 from weakref import WeakSet
 
@@ -32,7 +33,6 @@ from pknd.storage.store.records.quotas.lead_texts import (
     drop_lead_texts,
     lead_texts_of,
 )
-from pknd.storage.store.rows import slice_into_batches
 
 _DEBOUNCE_SECONDS = 0.3
 """Time to wait for more records. Meanwhile the partner fetches the text from its author."""
@@ -167,7 +167,7 @@ class LeadTexts:
         await self._drop(plan.to_drop)
 
     async def _drop(self, texts: Sequence[LeadText]) -> None:
-        for batch in slice_into_batches(texts, _DROPS_PER_WRITE):
+        for batch in batched(texts, _DROPS_PER_WRITE):
             await self._env.store.write(partial(drop_lead_texts, texts=batch))
 
     async def _fetch_due_texts(self) -> None:
@@ -194,7 +194,7 @@ class LeadTexts:
     async def _fetch_from(self, connection: Connection, items: Sequence[Cid]) -> None:
         """Fetch the texts of `items`, and stop wanting those that are no longer missing."""
         store = self._env.store
-        for part in slice_into_batches(items, MAX_IDS_PER_REQUEST):
+        for part in batched(items, MAX_IDS_PER_REQUEST):
             if not (self._room() and await self._retention.has_room()):
                 return
             missing: set[Cid] = set()

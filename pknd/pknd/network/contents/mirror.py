@@ -4,6 +4,7 @@ import asyncio
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import batched
 from weakref import WeakSet
 
 from pkn_protocol.control.status import Alert, LogLevel
@@ -29,7 +30,6 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.circle_contents import CircleContent
 from pknd.storage.store.contents.missing import missing_content_rows, missing_contents
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.rows import slice_into_batches
 
 _FIRST_RETRY_SECONDS = 1.0
 _MAX_RETRY_SECONDS = 3600.0
@@ -257,9 +257,7 @@ class ContentMirror:
     async def _fetch_texts(self, texts: Sequence[CircleContent]) -> None:
         done_rows = set[int]()
         peers = list(self._network.connections.values())
-        for part in slice_into_batches(
-            [text for text in texts if text.size <= BACKGROUND_BYTES], _BATCH_SIZE
-        ):
+        for part in batched([text for text in texts if text.size <= BACKGROUND_BYTES], _BATCH_SIZE):
             if await self._retention.has_room(sum(text.size for text in part)):
                 for request in batch_small_contents(
                     await self._env.store.read(partial(_read_records, contents=part))

@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from itertools import batched
 from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
@@ -38,7 +39,6 @@ from pknd.storage.store.records.sync.left_records import (
     note_read_by_helper,
     read_by_helper,
 )
-from pknd.storage.store.rows import slice_into_batches
 
 _PEER_FETCH_GRACE_SECONDS = 0.3
 """Time for the peer to store a new record and fetch its text."""
@@ -153,13 +153,13 @@ class Receipts:
             return 0
         sealed, public = await self._store.read(lambda db: _list_pending_deliveries(db, view, peer))
         try:
-            for batch in slice_into_batches(sealed, m.MAX_IDS_PER_REQUEST):
+            for batch in batched(sealed, m.MAX_IDS_PER_REQUEST):
                 receipts = await self._request_receipts(connection, batch)
                 await self._store_receipts(connection, batch, receipts)
             if not all(record.is_content for record in sealed):
                 await self._forget_unreadable_changes(view, peer)
             # `arrived` is for sealed records only.
-            for batch in slice_into_batches(public, m.MAX_IDS_PER_REQUEST):
+            for batch in batched(public, m.MAX_IDS_PER_REQUEST):
                 receipts = await self._probe_holdings(connection, batch)
                 await self._store_receipts(connection, batch, receipts)
         except ConnectionClosed, TimeoutError:
@@ -275,8 +275,8 @@ def _list_pending_deliveries(
 async def _probe_blocks(connection: Connection, cids: Sequence[Cid]) -> set[bytes]:
     """Return those of the blocks that a peer says it has."""
     confirmed_cids: set[bytes] = set()
-    for batch in slice_into_batches(cids, m.MAX_IDS_PER_REQUEST):
-        reply = await connection.request(m.Have(tuple(batch)), timeout_s=_REPLY_TIMEOUT_SECONDS)
+    for batch in batched(cids, m.MAX_IDS_PER_REQUEST):
+        reply = await connection.request(m.Have(batch), timeout_s=_REPLY_TIMEOUT_SECONDS)
         if isinstance(reply, m.Holds):
             confirmed_cids.update(cid for cid, is_stored in zip(batch, reply.held, strict=False) if is_stored)
     return confirmed_cids

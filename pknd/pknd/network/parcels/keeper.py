@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequen
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from hashlib import sha256
+from itertools import batched
 from pathlib import Path
 
 from pkn_protocol.channel import messages as m
@@ -28,7 +29,6 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.parcels import (
     StoredParcel,
     add_receipt,
@@ -396,13 +396,13 @@ def _addresses_of(person: AuthorId) -> tuple[AuthorId, AuthorId]:
 def _split_list(
     own: Sequence[m.OwnParcel], kept: Mapping[bytes, StoredParcel], waiting: Sequence[m.WaitingParcel]
 ) -> Iterator[m.ParcelList]:
-    for entries in slice_into_batches(own, _LABELS_PER_REPLY):
+    for entries in batched(own, _LABELS_PER_REPLY):
         left = tuple(entry for entry in entries if kept[entry.name].is_whole)
         unfinished = tuple(entry for entry in entries if not kept[entry.name].is_whole)
         readers = tuple(kept[entry.name].reader for entry in left)
         yield m.ParcelList(left=left, unfinished=unfinished, readers=readers, serves=True, more=True)
-    for offers in slice_into_batches(waiting, m.MAX_LISTED_PARCELS):
-        yield m.ParcelList(waiting=tuple(offers), serves=True, more=True)
+    for offers in batched(waiting, m.MAX_LISTED_PARCELS):
+        yield m.ParcelList(waiting=offers, serves=True, more=True)
     yield m.ParcelList(serves=True)
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 from contextlib import aclosing
+from itertools import batched
 from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
@@ -11,7 +12,6 @@ from pkn_protocol.parcels.room import MAX_PARCELS, MAX_PER_SENDER
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
-from pknd.storage.store.rows import slice_into_batches
 
 _REPLY_TIMEOUT_SECONDS = 60.0
 """Time for one request. A piece may have to cross a slow line."""
@@ -72,8 +72,8 @@ class HelperLink:
         return isinstance(reply, m.Done) and reply.ok
 
     async def withdraw(self, names: Collection[bytes]) -> None:
-        for batch in slice_into_batches(sorted(names), m.MAX_LISTED_PARCELS):
-            if not await self.ask(m.Withdraw(tuple(batch))):
+        for batch in batched(sorted(names), m.MAX_LISTED_PARCELS):
+            if not await self.ask(m.Withdraw(batch)):
                 raise ConnectionClosed("the helper has not withdrawn a parcel")
 
     async def collect(self, sender: AuthorId, name: bytes, offset: int) -> bytes:

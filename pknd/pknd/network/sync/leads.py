@@ -3,6 +3,7 @@
 import sqlite3
 from collections.abc import Sequence
 from functools import partial
+from itertools import batched
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -22,7 +23,6 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.quotas.forgetting import forget_lead
-from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.leads import (
     hidden_leads,
     ids_outlasting_list,
@@ -126,8 +126,8 @@ class LeadKeeper:
         if connection is None:
             return not ids
         try:
-            for part in slice_into_batches(ids, m.MAX_IDS_PER_REQUEST):
-                fetch = m.Fetch(tuple(part), devices=True)
+            for part in batched(ids, m.MAX_IDS_PER_REQUEST):
+                fetch = m.Fetch(part, devices=True)
                 async for reply in fetch_records(connection, fetch, timeout_s=_REPLY_SECONDS):
                     await self._sync.ingest_filtered(reply.blocks, authors, _is_retraction_or_device)
         except ConnectionClosed:

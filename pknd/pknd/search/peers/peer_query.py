@@ -5,6 +5,7 @@ from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import fields
 from hashlib import blake2b
+from itertools import batched
 from typing import Any
 
 from pkn_protocol.channel import messages as m
@@ -238,8 +239,7 @@ async def _fetch_hits(
     connection: Connection, ids: Sequence[Cid], timeout_s: float
 ) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
     blocks: list[bytes] = []
-    for start in range(0, len(ids), m.MAX_FETCHED_RECORDS):
-        part = tuple(ids[start : start + m.MAX_FETCHED_RECORDS])
+    for part in batched(ids, m.MAX_FETCHED_RECORDS):
         async for reply in fetch_records(connection, m.Fetch(part, devices=True), timeout_s=timeout_s):
             blocks += reply.blocks
     return await asyncio.to_thread(_verify_fetched_records, blocks, set(ids))

@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import Collection
 from dataclasses import replace
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.circles import CIRCLE_FIELD, EpochKey, grant_bodies, grant_boxes
@@ -143,9 +144,7 @@ def sign_grants(
 def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:
     """Read the devices that the key with this tag was last given to."""
     packed_ids = GRANTED_DEVICES.of(tag).get(db) or b""
-    return frozenset(
-        DeviceId(packed_ids[offset : offset + KEY_BYTES]) for offset in range(0, len(packed_ids), KEY_BYTES)
-    )
+    return frozenset(map(DeviceId, split_bytes(packed_ids, KEY_BYTES)))
 
 
 def member_devices(db: sqlite3.Connection, env: Environment, members: Collection[AuthorId]) -> list[DeviceId]:

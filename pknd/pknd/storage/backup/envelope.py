@@ -10,6 +10,7 @@ import nacl.bindings
 import nacl.exceptions
 import nacl.pwhash
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records.bodies import BOX_BYTES, KEY_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value, decode, encode
 from pkn_protocol.records.circles import seal_box
@@ -207,8 +208,7 @@ def read_header(file: IO[bytes]) -> Header:
         salt = fields.optional_bytes("salt", SALT_BYTES, SALT_BYTES)
     except BadEncoding, RecordError:
         raise BackupDamaged("its header was changed, or is cut short") from None
-    key_boxes = tuple(boxes[offset : offset + BOX_BYTES] for offset in range(0, len(boxes), BOX_BYTES))
-    return Header(author, time, key_boxes, salt, encoded)
+    return Header(author, time, tuple(split_bytes(boxes, BOX_BYTES)), salt, encoded)
 
 
 def check_origin(header: Header, key: bytes) -> None:

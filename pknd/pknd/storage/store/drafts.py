@@ -8,6 +8,7 @@ from enum import IntEnum
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message
 from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.live.batches import MAX_DISCARDED_TABS, Clock, merge_clocks, read_clock, write_clock
 from pkn_protocol.live.tree import StepTree
 from pkn_protocol.records.ids import Cid
@@ -63,7 +64,7 @@ def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow
         DraftRow(
             number,
             Cid(item_id),
-            _split_ids(versions),
+            tuple(map(Cid, split_bytes(versions, _ID_BYTES))),
             DraftStatus(status),
             time,
             read_clock(clock),
@@ -75,10 +76,6 @@ def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow
             query, (item,)
         )
     ]
-
-
-def _split_ids(data: bytes) -> tuple[Cid, ...]:
-    return tuple(Cid(data[offset : offset + _ID_BYTES]) for offset in range(0, len(data), _ID_BYTES))
 
 
 def read_step_tree(db: sqlite3.Connection, number: int) -> StepTree | None:

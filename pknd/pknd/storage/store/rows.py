@@ -6,7 +6,7 @@ waits once, and is faster in SQLite too.
 
 import sqlite3
 from collections.abc import Iterator, Sequence
-from itertools import chain
+from itertools import batched, chain
 from typing import Any
 
 MAX_SQL_VARIABLES = 8_000
@@ -56,7 +56,7 @@ def select_from_values(
 
 def select_in(db: sqlite3.Connection, statement: str, values: Sequence[object]) -> Iterator[tuple[Any, ...]]:
     """Append the list of `values` to a statement that ends in `IN`, run it in batches, and yield its rows."""
-    for batch in slice_into_batches(values, MAX_SQL_VARIABLES):
+    for batch in batched(values, MAX_SQL_VARIABLES):
         yield from db.execute(f"{statement} ({','.join('?' * len(batch))})", batch)
 
 
@@ -66,9 +66,3 @@ def _fixed_size_batches[T](rows: Sequence[T]) -> Iterator[Sequence[T]]:
         while start + size <= len(rows):
             yield rows[start : start + size]
             start += size
-
-
-def slice_into_batches[T](values: Sequence[T], size: int) -> Iterator[Sequence[T]]:
-    """Yield slices of at most `size`."""
-    for start in range(0, len(values), size):
-        yield values[start : start + size]

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from enum import IntEnum
+from itertools import batched
 
 from pkn_protocol.channel.declaration import KIB, Message, message
 from pkn_protocol.channel.messages.records import MAX_FETCHED_RECORDS
@@ -56,8 +57,7 @@ class Announce(Message):
     def to_fields(self) -> dict[str, Value]:
         data = bytearray()
         for part in self.lists:
-            for offset in range(0, len(part.shorts), _MAX_IDS_PER_PART):
-                short_ids = part.shorts[offset : offset + _MAX_IDS_PER_PART]
+            for short_ids in batched(part.shorts, _MAX_IDS_PER_PART):
                 data += bytes((len(short_ids), part.hops)) + part.author + b"".join(short_ids)
         return {"d": bytes(data)}
 

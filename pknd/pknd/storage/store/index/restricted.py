@@ -4,7 +4,7 @@ import json
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import chain, islice
+from itertools import batched, chain, islice
 from typing import NamedTuple
 
 import numpy as np
@@ -240,11 +240,11 @@ def _recount_stems_in_view(
 
 def _words_in_view(db: sqlite3.Connection, index: IndexReader, words: Sequence[str]) -> Iterator[str]:
     langs = {*index.languages(), "en"}
-    for start in range(0, len(words), _WORDS_PER_BATCH):
+    for batch in batched(words, _WORDS_PER_BATCH):
         # The listed words have lost their accents.
         stems = {
             word: word_stems(word, langs).union(spelling.stem for spelling in accented_spellings(word, langs))
-            for word in words[start : start + _WORDS_PER_BATCH]
+            for word in batch
         }
         index.prefetch(chain.from_iterable(stems.values()))
         yield from (

@@ -6,6 +6,7 @@ its text, the index ignores all sketches of that author.
 
 import sqlite3
 from collections.abc import Iterable
+from itertools import batched
 
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -36,8 +37,8 @@ def reindex_author(db: sqlite3.Connection, author: AuthorId) -> None:
         " ON document.doc = record.rowid WHERE record.author = ?",
         (author,),
     ).fetchall()
-    for start in range(0, len(rows), _DOCUMENTS_PER_BATCH):
-        add_documents(db, list(_decode_documents(rows[start : start + _DOCUMENTS_PER_BATCH])))
+    for batch in batched(rows, _DOCUMENTS_PER_BATCH):
+        add_documents(db, list(_decode_documents(batch)))
 
 
 def _decode_documents(rows: Iterable[tuple[int, bytes, int]]) -> Iterable[NewDocument]:

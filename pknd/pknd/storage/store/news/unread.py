@@ -8,6 +8,7 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import batched
 
 from pkn_protocol.control.news import (
     ARRIVED,
@@ -46,7 +47,7 @@ from pknd.storage.store.records.visibility import (
     no_hidden_lead_sql,
     not_blocked_sql,
 )
-from pknd.storage.store.rows import insert_from_values, select_in, slice_into_batches
+from pknd.storage.store.rows import insert_from_values, select_in
 from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_SEEN_AT
 
 MAX_NEWS = 10_000
@@ -424,7 +425,7 @@ def has_news(db: sqlite3.Connection, item: Cid, *, now: int) -> bool:
 
 
 def mark_items_seen(db: sqlite3.Connection, items: Sequence[Cid], *, now: int) -> None:
-    for batch in slice_into_batches(items, _ITEMS_PER_BATCH):
+    for batch in batched(items, _ITEMS_PER_BATCH):
         _move_to_history(db, f"about IN ({', '.join('?' * len(batch))})", batch, now)
 
 

@@ -9,6 +9,7 @@ The hidden leads are stored too. Their items appear only in search results.
 import sqlite3
 from collections.abc import Collection, Iterable
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.leads import LeadList
@@ -45,13 +46,9 @@ def ids_outlasting_list(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> 
 def lead_lists(db: sqlite3.Connection) -> list[LeadList]:
     rows = db.execute("SELECT partner, device, heard, authors FROM lead_list")
     return [
-        LeadList(partner, device, last_connected, _split_keys(keys))
+        LeadList(partner, device, last_connected, tuple(map(AuthorId, split_bytes(keys, KEY_BYTES))))
         for partner, device, last_connected, keys in rows
     ]
-
-
-def _split_keys(keys: bytes) -> tuple[AuthorId, ...]:
-    return tuple(AuthorId(keys[start : start + KEY_BYTES]) for start in range(0, len(keys), KEY_BYTES))
 
 
 def put_lead_list(db: sqlite3.Connection, lead_list: LeadList) -> None:

@@ -3,6 +3,7 @@
 import sqlite3
 from dataclasses import asdict
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.values import value_class
 from pknd.storage.store.settings import FEED_FAILING_SINCE, FEED_HISTORY
 
@@ -22,8 +23,7 @@ class FeedHistory:
 
     @property
     def marks(self) -> list[bytes]:
-        starts = range(0, len(self.packed_marks), MARK_BYTES)
-        return [self.packed_marks[start : start + MARK_BYTES] for start in starts]
+        return split_bytes(self.packed_marks, MARK_BYTES)
 
     def with_listed(self, listed_marks: list[bytes], *, floor: int) -> FeedHistory:
         """Return the history after a reading that found entries with these marks."""

@@ -4,6 +4,7 @@ import json
 import sqlite3
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from hashlib import blake2b
+from itertools import batched
 from typing import Any
 
 from pkn_protocol.pages.history import body_of
@@ -15,7 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.media.feed_facts import MAX_ENTRIES
 from pknd.storage.store.records.item_facts import own_date_sql
 from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, stored_versions
-from pknd.storage.store.rows import select_in, slice_into_batches
+from pknd.storage.store.rows import select_in
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.feed_history import forget_history
 
@@ -194,7 +195,7 @@ def entries_elsewhere(db: sqlite3.Connection, feed: int, urls: Collection[str]) 
             entries |= {canonical_address(url): _entry_from_row(row) for url, *row in rows}
     # A deleted entry has only the digest of its address left.
     url_by_digest = {digest_of(url): url for url in urls}
-    for batch in slice_into_batches(list(url_by_digest), _BATCH_SIZE):
+    for batch in batched(url_by_digest, _BATCH_SIZE):
         for row in select_in(db, f"SELECT {_ENTRY_COLUMNS} FROM feed_entry WHERE address IN", batch):  # noqa: S608
             entry = _entry_from_row(row)
             if entry.feed != feed:

@@ -11,6 +11,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import NamedTuple
 
+from pkn_protocol.chunks import split_bytes
 from pknd.storage.store.rows import select_in
 from pknd.storage.store.sources.held_back_texts import forget_held_back_texts
 
@@ -80,7 +81,7 @@ def hash_path(path: Path | str) -> bytes:
 
 
 def split_hashes(hashes: bytes, size: int = HASH_BYTES) -> tuple[bytes, ...]:
-    return tuple(hashes[start : start + size] for start in range(0, len(hashes), size))
+    return tuple(split_bytes(hashes, size))
 
 
 def has_held_back_files(db: sqlite3.Connection) -> bool:

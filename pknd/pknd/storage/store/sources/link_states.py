@@ -7,6 +7,7 @@ from collections.abc import Set as AbstractSet
 from enum import StrEnum
 from pathlib import Path
 
+from pkn_protocol.chunks import split_bytes
 from pknd.storage.store.sources.source_files import Source, path_range_below, select_sources
 
 NAME_KEY_BYTES = 4
@@ -37,7 +38,5 @@ def notes_mentioning(db: sqlite3.Connection, folder: Path, name_keys: AbstractSe
     return [
         Path(os.fsdecode(path))
         for path, mentions in db.execute(query, path_range_below(folder))
-        if any(
-            mentions[at : at + NAME_KEY_BYTES] in name_keys for at in range(0, len(mentions), NAME_KEY_BYTES)
-        )
+        if any(key in name_keys for key in split_bytes(mentions, NAME_KEY_BYTES))
     ]

@@ -6,6 +6,7 @@ From them, the author's other devices learn which versions and comments the auth
 import sqlite3
 from collections.abc import Sequence
 
+from pkn_protocol.chunks import split_bytes
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.fields import Fields
@@ -72,7 +73,7 @@ def read_seen_remarks(retraction: Record) -> set[bytes] | None:
     value = retraction.extra.get(SEEN_REMARKS_FIELD)
     if not isinstance(value, bytes) or len(value) % _ID_END_BYTES:
         return None
-    return {value[start : start + _ID_END_BYTES] for start in range(0, len(value), _ID_END_BYTES)}
+    return set(split_bytes(value, _ID_END_BYTES))
 
 
 def read_seen(retraction: Record) -> tuple[Cid, ...] | None:
