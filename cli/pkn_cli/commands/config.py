@@ -1,9 +1,7 @@
 """The command `pkn config` and its subcommands: list, get, set, unset, recognise-again."""
 
-import os
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -12,7 +10,6 @@ from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
 from pkn_cli.consents import offer_opposite
 from pkn_cli.context import App
-from pkn_cli.failures import NotRunning
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.meaning import wait_for_model
@@ -20,11 +17,11 @@ from pkn_cli.output.recognition import describe_speech_download
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, clip, is_piped, terminal_width
+from pkn_cli.settings import request_settings, warn_of_setting
 from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control import recognition
 from pkn_protocol.control.devices import DEVICES
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
-from pkn_protocol.control.routes import Route
 from pkn_protocol.control.status import (
     SET_SETTING,
     SETTING,
@@ -32,7 +29,6 @@ from pkn_protocol.control.status import (
     STATUS,
     UNSET_SETTING,
     Setting,
-    SettingRequest,
     Settings,
 )
 
@@ -143,29 +139,6 @@ def recognise_again(app: App, item: str | None, everything: bool, decline: bool,
     app.say(f"{count(files, 'file')} will be recognised again")
     for note in dict.fromkeys(notes):
         app.note(note)
-
-
-def request_settings(
-    app: App, route: Route[Any, Any], action: str, *arguments: str
-) -> tuple[JsonObject, bool]:
-    """Send a settings request to the daemon, or apply it to the settings file if no daemon runs.
-
-    Return the reply, and whether a daemon runs.
-    """
-    try:
-        return app.client.json(route.of(*arguments[:1]), *map(SettingRequest, arguments[1:])), True
-    except NotRunning:
-        from pkn_cli.offline import settings_offline
-
-        return settings_offline(app, action, *arguments), False
-
-
-def warn_of_setting(app: App, setting: Setting) -> None:
-    """Print the alerts of a changed setting, and whether a variable will undo the change."""
-    for alert in setting.alerts:
-        app.tell(f"pkn: {alert.text}; {alert.next}")
-    if (variable := f"PKN_CONFIG_{setting.key.upper()}") in os.environ:
-        app.note(f"the variable {variable} overrides this at the next start")
 
 
 def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> None:

@@ -4,11 +4,11 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.commands.config import request_settings, warn_of_setting
 from pkn_cli.context import App
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.tables import print_table
+from pkn_cli.settings import request_settings, warn_of_setting
 from pkn_protocol.control.status import SET_SETTING, Setting
 from pkn_protocol.control.visibility import (
     SET_VISIBILITY,
