@@ -158,7 +158,7 @@ def test_a_newcomer_meets_an_old_home_and_an_upgraded_one_in_their_office(tmp_pa
             assert "is not in the network" in olga.run("visible", "on", "10.0.0.0/8").stderr
             browse(olga, "/machine", "/machine", "hidden=false&mdns=true")
             wait_for("the strangers to come back", lambda: olga.online() == 2)
-            assert "the setting hidden decides" in olga.run("visible", "off").stderr
+            assert "visible automatic` lets you choose" in olga.run("visible", "off").stderr
 
 
 def test_friends_colleagues_and_a_guest_meet_in_a_cafe(tmp_path: Path) -> None:

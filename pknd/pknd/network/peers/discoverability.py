@@ -160,7 +160,7 @@ class Discoverability:
     async def choose(self, request: shapes.VisibilityRequest) -> shapes.Visibility:
         """Become visible in some networks, or take that back. Either answers the question about this one."""
         if self._config.config.hidden == request.visible:
-            step = NextStep(Step.CHANGE_SETTING, {"setting": "hidden", "value": "automatic"})
+            step = NextStep(Step.USE_CHOSEN_NETWORKS)
             raise DomainError(ErrorCode.CONFLICT, "the setting hidden decides for every network", step)
         await self.refresh()
         ids = {network_id for ref in request.networks for network_id in self._find(ref, request.visible)}

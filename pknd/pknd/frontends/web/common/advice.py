@@ -66,6 +66,7 @@ STEP_LINKS: Mapping[Step, StepLink] = {
     Step.JOIN_DEVICE: StepLink("Add this computer to yours", "/restore/computer"),
     Step.LIST_WATCHES: StepLink("See what you watch", "/watched"),
     Step.LIST_NETWORKS: StepLink("See the networks", "/machine#visible"),
+    Step.USE_CHOSEN_NETWORKS: StepLink("See the settings", "/machine#hidden"),
     Step.LIST_PEERS: StepLink("See who is online", "/people"),
     Step.CONNECT: StepLink("Find somebody by their address", "/people#invite"),
     Step.CHANGE_SETTING: StepLink("See the settings", "/machine#{setting}"),
