@@ -11,6 +11,7 @@ from pkn_protocol.records.codec import BadEncoding, RecordError
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, matches
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
+from pknd.storage.store.block_places import IN_BLOCK_FILE, IN_DATABASE, IN_USERS_FILE
 from pknd.storage.store.contents.circle_contents import read_copy_holders
 from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.records.deleting.rescued_records import has_rescue_tables
@@ -20,10 +21,6 @@ from pknd.storage.store.settings import LOST_CONTENT
 Progress = Callable[[int, int, str], None]
 """Callback that gets the bytes done, the total bytes (0 if unknown), and the name of the current step."""
 
-# The values of the column `block.place`.
-IN_DATABASE = 0
-IN_BLOCK_FILE = 1
-IN_USERS_FILE = 2
 _OLDEST_FULLY_READ_SCHEMA = 90
 
 

@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.storage.backup.contents import (
-    IN_BLOCK_FILE,
     Damage,
     Progress,
     count_own_items,
@@ -22,6 +21,7 @@ from pknd.storage.backup.contents import (
     rows_using,
 )
 from pknd.storage.home import Home
+from pknd.storage.store.block_places import IN_BLOCK_FILE
 from pknd.storage.store.contents.blocks import adopt_block_files, get_block
 from pknd.storage.store.contents.damaged_blocks import forget_blocks, list_lost_files
 from pknd.storage.store.contents.files import BlockFiles

@@ -28,9 +28,6 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.storage.backup.archive import read_archive, unlock_backup
 from pknd.storage.backup.completeness import read_lacks
 from pknd.storage.backup.contents import (
-    IN_BLOCK_FILE,
-    IN_DATABASE,
-    IN_USERS_FILE,
     Damage,
     Progress,
     count_own_items,
@@ -47,6 +44,7 @@ from pknd.storage.backup.neighbours import find_newer_backups
 from pknd.storage.backup.placement import trial_prefix
 from pknd.storage.backup.restore import check_schema_version
 from pknd.storage.home import Home
+from pknd.storage.store.block_places import IN_BLOCK_FILE, IN_DATABASE, IN_USERS_FILE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import list_chunk_cids, read_chunk
 from pknd.storage.store.engine.backups import remove_orphaned_snapshots

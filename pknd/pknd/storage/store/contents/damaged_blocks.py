@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pknd.base import log
+from pknd.storage.store.block_places import IN_BLOCK_FILE
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, get_block, has_block, is_in_own_file
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.engine.erasure import IN_FILE
 from pknd.storage.store.settings import DEVICE, LOST_CONTENT
 
 
@@ -74,7 +74,7 @@ def note_lost_own_contents(db: sqlite3.Connection, me: AuthorId | None) -> None:
 
 def list_lost_files(db: sqlite3.Connection, files: BlockFiles) -> list[Cid]:
     stored_cids = set(files.stored_cids())
-    rows = db.execute(f"SELECT cid FROM block WHERE place = {IN_FILE}")  # noqa: S608
+    rows = db.execute(f"SELECT cid FROM block WHERE place = {IN_BLOCK_FILE}")  # noqa: S608
     return [cid for (cid,) in rows if cid not in stored_cids]
 
 

@@ -17,6 +17,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.storage.store.block_places import IN_BLOCK_FILE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.checkpoints import checkpoint
 from pknd.storage.store.engine.corruption import CorruptionState
@@ -33,8 +34,6 @@ from pknd.storage.store.engine.traces import (
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.index.index import purge_removed_documents
 
-IN_FILE = 1
-"""Value of the column `block.place` for a block that is stored as a file (SPEC, On disk)."""
 _COOLDOWN_TO_PASS_TIME_RATIO, _MAX_COOLDOWN_SECONDS = 100, 3600.0
 """Spacing of the erasure passes that other people's deletions cause.
 
@@ -279,5 +278,7 @@ class Eraser:
     def _filter_unneeded_files(self, cids: Iterable[Cid]) -> list[Cid]:
         in_file_sql = "SELECT 1 FROM block WHERE cid = ? AND place = ?"
         return [
-            cid for cid in cids if self._connection.execute(in_file_sql, (cid, IN_FILE)).fetchone() is None
+            cid
+            for cid in cids
+            if self._connection.execute(in_file_sql, (cid, IN_BLOCK_FILE)).fetchone() is None
         ]
