@@ -62,13 +62,13 @@ class LocalSearch:
     _matchers: MatcherFactory
 
     async def search(
-        self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool
+        self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool, question: str = ""
     ) -> tuple[QueryState, DisplayedResults]:
         """Search the local index. Also build the displayed hits, to save a thread switch.
 
-        `is_local_only` means that no peer will be asked.
+        `is_local_only` means that no peer will be asked. `question` has the words for the reranker, if any.
         """
-        search = await self._begin(request, typed, is_local_only=is_local_only)
+        search = await self._begin(request, typed, is_local_only=is_local_only, question=question)
         while True:
             state, displayed_results = await self._env.store.read(lambda db: self._run_pass(db, search))
             if displayed_results is not None:
@@ -87,10 +87,11 @@ class LocalSearch:
 
         return await self._env.store.read(build_hits)
 
-    async def _begin(self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool) -> _Search:
+    async def _begin(
+        self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool, question: str = ""
+    ) -> _Search:
         embedding = None
         meaning_problem = ""
-        question = self._meaning.question_to_rerank(request, typed)
         if not request.words_only:
             embedding, meaning_problem = await self._meaning.embed_query(typed.words)
         return _Search(

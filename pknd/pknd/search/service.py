@@ -241,10 +241,10 @@ class Queries:
         scope = Scope.LOCAL if stage is Stage.LOCAL else request.scope
         recipients = self.choose_recipients(scope, typed.required("team") or request.circle)
         shown_limit = request.limit
-        if self._semantic_search.question_to_rerank(request, typed):
+        if question := self._semantic_search.question_to_rerank(request, typed):
             self._semantic_search.start_reranker()
             request = replace(request, limit=max(shown_limit, RERANKED_HITS))
-        state, shown = await self._search_or_resume(request, typed, stage, recipients)
+        state, shown = await self._search_or_resume(request, typed, stage, recipients, question)
         local_scores = {cid: rank.score for cid, rank in state.ranks.items()}
         timeout_ms = request.timeout_ms
         if has_default_timeout:
@@ -265,7 +265,7 @@ class Queries:
         )
 
     async def _search_or_resume(
-        self, request: QueryRequest, typed: TypedQuery, stage: Stage, recipients: Recipients
+        self, request: QueryRequest, typed: TypedQuery, stage: Stage, recipients: Recipients, question: str
     ) -> tuple[QueryState, DisplayedResults]:
         """Search the local index, unless the stage before has done so and nothing has changed since."""
         stamp = self._env.store.changes.count(Topic.COMMITS, Topic.PEOPLE, Topic.SETTINGS)
@@ -273,7 +273,9 @@ class Queries:
             return paused
         peers_follow = stage is Stage.LOCAL and request.scope is not Scope.LOCAL
         is_local_only = not (recipients.peers or peers_follow)
-        state, shown = await self._local_search.search(request, typed, is_local_only=is_local_only)
+        state, shown = await self._local_search.search(
+            request, typed, is_local_only=is_local_only, question=question
+        )
         # Before any peer is asked, since the reranker must not use up their time.
         shown = await rerank_results(self._semantic_search, state, shown)
         # An arrival can end without a commit, and the order by meaning will replace the ranks by words.
@@ -353,7 +355,9 @@ class Queries:
         if not await asyncio.to_thread(state.has_wrong_correction):
             return
         as_typed_request = replace(run.request, as_typed=True)
-        as_typed_state, _ = await self._local_search.search(as_typed_request, run.typed, is_local_only=False)
+        as_typed_state, _ = await self._local_search.search(
+            as_typed_request, run.typed, is_local_only=False, question=state.question
+        )
         as_typed_state.hit_sources = state.hit_sources
         for connection, part in run.fan_out.parts:
             await self._merge_part(as_typed_state, part, connection)
