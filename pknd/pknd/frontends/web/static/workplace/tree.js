@@ -100,7 +100,8 @@ onView(loadOpenFolders);
  */
 function replacePlaces(old, fresh) {
   /** @param {Element | null} row */
-  const counterpart = (row) => fresh.querySelector(`a[href="${CSS.escape(row?.getAttribute("href") ?? "")}"]`);
+  const counterpart = (row) =>
+    fresh.querySelector(`a[href="${CSS.escape(row?.getAttribute("href") ?? "")}"]`);
   for (const folder of old.querySelectorAll("details")) {
     const row = counterpart(folder.previousElementSibling);
     (row && folderOf(row))?.toggleAttribute("open", folder.open);
