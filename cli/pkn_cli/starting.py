@@ -11,7 +11,7 @@ from typing import IO, Protocol
 
 from pkn_cli.client import JsonObject
 from pkn_cli.context import App
-from pkn_cli.failures import Failure, NotRunning, Starting
+from pkn_cli.failures import DidNotStart, Failure, NotRunning, Starting
 from pkn_cli.output.command_hints import mark_unbreakable, shell_command, typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.release import RELEASE
@@ -307,7 +307,7 @@ def _start_failure(errors: IO[bytes], status: int, log_path: str) -> Failure:
     message = lines[-1].removeprefix(_DAEMON_ERROR_PREFIX)
     if status == EXIT_WRONG_WORDS:
         return Failure("wrong-words", message)
-    return Failure("start-failed", f"pknd did not start: {message}")
+    return DidNotStart(message)
 
 
 def is_main_of_container(app: App) -> bool:

@@ -59,7 +59,7 @@ def _print_people(app: App, listing: People) -> None:
                 "self" if person.trust is Trust.SELF else _describe_trust(person),
                 person.items,
                 person.devices,
-                describe_last_seen(person).removeprefix("seen "),
+                describe_last_seen(person, verb=""),
                 "by you" if person.vouched else "",
             ]
             for person in listing.people

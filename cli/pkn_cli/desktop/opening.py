@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pkn_cli.context import App
 from pkn_cli.desktop.tab import Tab, View
-from pkn_cli.failures import Failure
+from pkn_cli.failures import DidNotStart, Failure
 from pkn_cli.invitation_file import read_invitation_file
 from pkn_cli.release import Accepted
 from pkn_cli.starting import START_TIMEOUT_SECONDS, ensure_daemon
@@ -82,7 +82,7 @@ def describe_error(error: Exception) -> str:
     For a `Failure`, the text has the message and the hint, each as a sentence.
     """
     if isinstance(error, Failure):
-        parts = filter(None, (error.message.removeprefix("pknd did not start: "), error.hint))
+        parts = filter(None, (error.reason if isinstance(error, DidNotStart) else error.message, error.hint))
         return " ".join(f"{_capitalise(part).removesuffix('.')}." for part in parts)
     if isinstance(error, OSError) and error.filename:
         return f"{error.filename}: {error.strerror}."

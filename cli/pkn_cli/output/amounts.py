@@ -1,6 +1,7 @@
 """Formatting of sizes, times and counts for people to read."""
 
 import time
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from pkn_protocol.amounts import count as count
@@ -46,9 +47,9 @@ def ago(time_ms: int) -> str:
     return f"{duration} ago" if seconds >= 0 else f"in {duration}"
 
 
-def describe_absence(age: str) -> str:
+def describe_absence(time_ms: int, word_age: Callable[[int], str] = ago, verb: str = "seen ") -> str:
     """Say when an absent computer was last connected. "Seen just now" would sound like online."""
-    return f"left {age}" if age == "just now" else f"seen {age}"
+    return "left just now" if _is_just_now(_seconds_since(time_ms)) else verb + word_age(time_ms)
 
 
 def _seconds_since(time_ms: int, now_ms: int | None = None) -> float:

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from pkn_cli.context import App
-from pkn_cli.output.amounts import ago, count, describe_absence
+from pkn_cli.output.amounts import count, describe_absence
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_argument, person_name
 from pkn_cli.output.relationships import describe_their_trust
@@ -107,7 +107,7 @@ def advice_on_strangers(peers: Sequence[Peer]) -> str:
     return f"{name} is online, but a stranger; {advice}: {typed('trust {}', key_ref(key))}"
 
 
-def describe_last_seen(person: Person) -> str:
+def describe_last_seen(person: Person, verb: str = "seen ") -> str:
     if person.online:
         return "online"
-    return "never seen" if person.last_seen is None else describe_absence(ago(person.last_seen))
+    return "never seen" if person.last_seen is None else describe_absence(person.last_seen, verb=verb)

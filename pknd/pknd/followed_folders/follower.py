@@ -57,7 +57,6 @@ from pknd.importing.import_files import Importer
 from pknd.importing.matching.missing_files import find_freed_names, find_missing_paths
 from pknd.importing.scan import describe_failure
 from pknd.items.publishing.consent import Consent
-from pknd.items.remarks.note_warnings import SENT_COPY_PREFIX
 from pknd.items.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -287,7 +286,7 @@ class FolderFollower:
         for path in paths:
             waiting = self._held_back_files.get(str(path))
             if waiting and any(code.matches(waiting.reason) for code in _SECRET_CODES):
-                problem = f"nothing was shared, because of {format_path(path)}: {waiting.reason}"
+                problem = f"nothing was shared, because of {format_path(path)}: {waiting.reason!s}"
                 raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.SEND_ANYWAY))
 
     def _select_prose(self, approved_paths: Sequence[Path], consent: Consent) -> Container[Path]:
@@ -755,7 +754,7 @@ class FolderFollower:
                 continue  # The store says which links are dead now.
             if isinstance(note, Notice) and note.code in (NoticeCode.CREDENTIAL, NoticeCode.NEW_RULE):
                 self.unreported_notes[file_note.path] = note
-            if file_note.note.startswith(SENT_COPY_PREFIX):
+            if NoticeCode.SENT_COPY.matches(note):
                 self.changed_sent_paths.add(file_note.path)
             else:
                 other_notes.append(file_note)

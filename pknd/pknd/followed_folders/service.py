@@ -430,7 +430,10 @@ class FollowedFolderService:
         await follower.forget_outdated_notes()
         narrowed = await follower.narrowing_warnings.take()
         note_by_path = narrowed | dict(follower.file_notes) | follower.unreported_notes
-        notes = [FileNote(path, note) for path, note in note_by_path.items()]
+        notes = [
+            FileNote(path, note, lacks_text=NoticeCode.MISSING_TEXT.matches(note))
+            for path, note in note_by_path.items()
+        ]
         await self._mark_notes_reported(follower)
         store = self._env.store
         dead_links = await store.read(lambda db: list(stored_dead_links(db, store.files, folder.path)))

@@ -4,7 +4,7 @@ import sqlite3
 from collections.abc import Iterable
 from typing import Any
 
-from pkn_protocol.control.steps import NoticeCode
+from pkn_protocol.control.steps import NoticeCode, joined
 from pkn_protocol.control.work import FileNote
 from pknd.storage.store.settings import Setting
 from pknd.storage.store.store import Store
@@ -33,7 +33,7 @@ class UnseenWarnings:
 
     async def list_lines(self) -> list[str]:
         warnings = await self._store.read(self._setting.get) or {}
-        return [f"{path}: {warning}" for path, warning in warnings.items()]
+        return [joined(path, warning, ": ") for path, warning in warnings.items()]
 
     async def take(self) -> dict[str, str]:
         """Return and forget the warnings in one transaction, since a scan may be adding others."""

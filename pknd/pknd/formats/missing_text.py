@@ -2,7 +2,7 @@
 
 from enum import StrEnum
 
-from pkn_protocol.control.work import NO_TEXT, PART_OF_TEXT
+from pkn_protocol.control.steps import Notice, NoticeCode
 
 
 class ExtractionProblem(StrEnum):
@@ -29,4 +29,5 @@ ILLEGIBLE_PART = "a part of it is illegible or damaged"
 
 def describe_missing_text(problem: ExtractionProblem | None, *, in_part: bool) -> str | None:
     """Return a message that says why all or part of a document's text is missing, or None."""
-    return None if problem is None else f"{PART_OF_TEXT if in_part else NO_TEXT}: {problem}"
+    extent = "only part of its text is searched" if in_part else "its words are not searched"
+    return None if problem is None else Notice(f"{extent}: {problem}", code=NoticeCode.MISSING_TEXT)

@@ -14,6 +14,7 @@ from pathlib import Path
 from pkn_protocol.amounts import size as format_size
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.batches import BATCH_BYTES as MARK_BYTES
 from pkn_protocol.records.ids import Cid
@@ -328,7 +329,11 @@ class BatchWriter:
         if draft.audience != PRIVATE:
             reported_notices = self._scan.files[number].notices
             messages += [warning for warning in draft.parsed.warnings if warning not in reported_notices]
-        self.progress.notes += [FileNote(self._shown_path(number), text) for text in messages if text]
+        self.progress.notes += [
+            FileNote(self._shown_path(number), text, lacks_text=NoticeCode.MISSING_TEXT.matches(text))
+            for text in messages
+            if text
+        ]
 
     def _link_handle_for(self, number: int) -> bytes:
         """Return the random handle by which links name a file that is not an item yet."""

@@ -128,7 +128,8 @@ def _join(wait: Wait, other: Wait | None) -> Wait:
     if other is None or other.cause is Cause.NOTES:
         return wait
     code = wait.reason.code if isinstance(wait.reason, Notice) else None
-    return replace(wait, reason=Notice(f"{wait.reason}; {other.reason}", code=code))
+    # The step of either reason would answer only that one.
+    return replace(wait, reason=Notice(f"{wait.reason!s}; {other.reason!s}", code=code))
 
 
 def keep_as_shared(rules: AudienceRules, audience: str, cause: Cause, reason: str) -> AtMost:

@@ -13,7 +13,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import NamedTuple
 
-from pkn_protocol.control.work import DEAD_LINKS, ImportSummary
+from pkn_protocol.control.work import ImportSummary
 from pkn_protocol.teams.team import readers_of
 from pkn_system import system
 from pknd.base.errors import DomainError
@@ -156,7 +156,7 @@ class UnreadFiles:
     def _select_settled(self, plans: Mapping[int, FilePlan], summary: ImportSummary) -> Iterator[int]:
         """Select the files that the next import would neither change nor name."""
         scan = self._scan
-        notes = [note for note in summary.notes if DEAD_LINKS not in note.note]
+        notes = [note for note in summary.notes if not note.names_dead_links]
         named = {note.path for note in (*notes, *summary.cautions)}
         named.update(file.path for file in summary.unshown)
         shown_by = defaultdict[object, set[str]](set)

@@ -29,7 +29,7 @@ from pkn_protocol.control.items import (
 from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.referrals import Passing
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.titles import MAX_TITLES, Titles, TitlesRequest
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
@@ -267,6 +267,7 @@ class Items:
                 warnings=(*published.warnings, *warnings),
                 shared_copies=tuple(cid_text(copy.record.item_id) for copy in copies),
                 pictures=tuple(str(picture) for picture, time in pictures.items() if is_due(picture, time)),
+                files_warning=next(filter(NoticeCode.FILES_LEFT_OUT.matches, published.warnings), ""),
             )
 
         return store.read_blocking(complete)

@@ -98,27 +98,18 @@ class FailedFile:
     error: str
 
 
-NO_TEXT, PART_OF_TEXT = "its words are not searched", "only part of its text is searched"
-"""The opening words of a `FileNote` about a document whose text is wholly or partly unsearchable."""
-
-
 @dataclass(frozen=True, slots=True)
 class FileNote:
     """A message about one file of an import. `note` is text for the user."""
 
     path: str
     note: str
-
-    @property
-    def lacks_text(self) -> bool:
-        return self.note.startswith((NO_TEXT, PART_OF_TEXT))
-
-    @property
-    def names_dead_links(self) -> bool:
-        return DEAD_LINKS in self.note
+    lacks_text: bool = False
+    """Internal: whether the note says that all or part of a document's text is not searched."""
+    names_dead_links: bool = False
+    """Internal: whether the note names links that lead to no imported file."""
 
 
-DEAD_LINKS = "to no imported file:"
 HIDDEN = "hidden"
 """The reason for ignoring a file whose name begins with a dot. Such a file is not worth reporting."""
 

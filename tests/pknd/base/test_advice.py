@@ -129,3 +129,10 @@ def test_a_sentence_is_complete_without_its_step() -> None:
     assert str(notice) == "no name is set; choose one"
     assert with_advice(notice) == "no name is set; choose one; start it with `pkn up`"
     assert with_advice("as it is") == "as it is"
+
+
+def test_a_notice_does_not_lose_its_step_unnoticed() -> None:
+    notice = Notice("it is damaged", NextStep(Step.VERIFY))
+    with pytest.warns(UserWarning, match="drops a notice's step"):
+        assert f"a.md: {notice}" == "a.md: it is damaged"
+    assert with_advice(joined("a.md", notice, ": ")).startswith("a.md: it is damaged; `pkn verify`")

@@ -11,6 +11,7 @@ from importlib.metadata import requires
 from types import ModuleType
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_system import system
 from pknd.base import log
 from pknd.base.descriptors import OutOfDescriptors, are_exhausted
@@ -25,10 +26,11 @@ class LibraryError(DomainError):
     """A feature does not work, because its library does not load."""
 
     def __init__(self, library: Library, reason: str) -> None:
+        advice = f"install pkn again or run `{_reinstall_command(library)}`, then restart pkn"
         super().__init__(
             "library-broken",
             f"the library {library.distribution} does not load ({reason}), so {library.loss}",
-            f"install pkn again or run `{_reinstall_command(library)}`, then restart pkn",
+            Notice(advice, code=NoticeCode.NAMES_COMMAND),
         )
         self.library = library
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
@@ -92,7 +92,7 @@ class TeamFiles:
         fields = self.by_path[path].fields
         if parsed.circle == EXPORTED_AUDIENCE:
             warnings = tuple(
-                warning for warning in parsed.warnings if not warning.startswith(parsed.audience_reason)
+                warning for warning in parsed.warnings if not NoticeCode.UNKNOWN_AUDIENCE.matches(warning)
             )
             tags = set(parsed.tags)
             if not is_unchanged_since_export(path, self._manifest_entry_by_path.get(path), parsed):

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from pkn_protocol import amounts
-from pkn_protocol.control.work import DEAD_LINKS, FileNote
+from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
@@ -134,7 +134,7 @@ def _describe_dead_links(path: Path, hrefs: Sequence[str]) -> FileNote:
     names = ", ".join(f'"{href}"' for href in hrefs[:_MAX_LISTED_LINKS])
     more = ", …" if hrefs[_MAX_LISTED_LINKS:] else ""
     count = amounts.count(len(hrefs), "link leads", "links lead")
-    return FileNote(format_path(path), f"{count} {DEAD_LINKS} {names}{more}")
+    return FileNote(format_path(path), f"{count} to no imported file: {names}{more}", names_dead_links=True)
 
 
 async def mark_stale_links(

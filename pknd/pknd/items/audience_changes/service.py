@@ -12,7 +12,7 @@ from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest, Restored, RestoreRequest
-from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.steps import NextStep, Step, joined
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import NOWHERE
@@ -256,7 +256,7 @@ class AudienceChanger:
             lambda db: tuple(describe_folder_move(db, folder, plans, up_to_date_count, people, now))
         )
         lines += await self._describe_asides(plans)
-        lines += tuple(f'"{unmoved_item.title}" stays: {unmoved_item.reason}' for unmoved_item in unmoved)
+        lines += tuple(joined(f'"{item.title}" stays', item.reason, ": ") for item in unmoved)
         reply = await store.read(lambda db: summarise_change(db, self._env, plans, people, lines))
         reply = replace(reply, pages=len(plans), updates=sum(plan.base is not None for plan in plans))
         lines = reply.plan

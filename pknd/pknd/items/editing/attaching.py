@@ -13,6 +13,7 @@ from urllib.parse import unquote
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MAX_COPIED_BYTES, EditRequest, PublishRequest
+from pkn_protocol.control.steps import joined
 from pkn_protocol.pages.rules import ATTACHED_FIELD
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import cid_text, parse_cid
@@ -124,7 +125,9 @@ class AttachmentService:
         _, signed_draft = prepared_publication
         parsed = signed_draft.draft.parsed
         name = parsed.title if parsed.is_from_mail else parsed.name
-        warnings = tuple(f'"{name}": {warning}' for warning in parsed.warnings if audience != PRIVATE)
+        warnings = tuple(
+            joined(f'"{name}"', warning, ": ") for warning in parsed.warnings if audience != PRIVATE
+        )
         warnings += current_consent().take_warnings(warnings)
         return Upload(
             cid_text(signed_draft.record.id),

@@ -11,7 +11,13 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import Placement
 from pknd.base import log
-from pknd.items.editing.filing import FolderChanges, place_items, reason_not_movable, save_folder_settings
+from pknd.items.editing.filing import (
+    CLOCK_AHEAD_REASON,
+    FolderChanges,
+    place_items,
+    reason_not_movable,
+    save_folder_settings,
+)
 from pknd.items.publishing.publisher import Publisher
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PUBLIC
@@ -42,8 +48,8 @@ class RenamingFollower:
     async def repair(self) -> None:
         store = self._env.store
         changes = await store.read(self._plan)
-        for warning in await save_folder_settings(store, self._publisher, changes.folders):
-            log.event("folder.not_followed", LogLevel.WARNING, error=warning.rpartition(": ")[2])
+        for _ in await save_folder_settings(store, self._publisher, changes.folders):
+            log.event("folder.not_followed", LogLevel.WARNING, error=CLOCK_AHEAD_REASON)
         async for step in place_items(store, self._publisher, changes.items):
             if isinstance(step, UnmovedItem):
                 log.event("folder.not_followed", LogLevel.WARNING, item=step.id, error=step.reason)

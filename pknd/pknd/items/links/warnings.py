@@ -6,7 +6,7 @@ from dataclasses import replace
 from posixpath import basename
 
 from pkn_protocol.amounts import summarise_names
-from pkn_protocol.control.items import PUBLISHED_WITHOUT
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
@@ -85,7 +85,8 @@ def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent)
     if names := list(
         dict.fromkeys(basename(name_in_link(href)) for href in unresolved_hrefs if is_file_link(href))
     ):
-        return (f"{PUBLISHED_WITHOUT}{_quote_names(names)}; import the text together with its files",)
+        text = f"it was published without {_quote_names(names)}; import the text together with its files"
+        return (Notice(text, code=NoticeCode.FILES_LEFT_OUT),)
     return ()
 
 

@@ -61,7 +61,7 @@ def current_consent() -> Consent:
 def check_readers_are_agreed() -> None:
     """Refuse to share with the readers of a restored state, whom the user may have removed since."""
     if (warning := current_consent().stale_readers) is not None:
-        raise DomainError(ErrorCode.UNCONFIRMED, f"nothing was shared: {warning}", NextStep(Step.REVIEW))
+        raise DomainError(ErrorCode.UNCONFIRMED, f"nothing was shared: {warning!s}", NextStep(Step.REVIEW))
 
 
 def remember_input(content: ParsedContent, *, text: str | None = None, path: str | None = None) -> None:

@@ -19,6 +19,7 @@ from pkn_protocol.control.recognition import (
     UnrecognisedFile,
 )
 from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.recognised import SCAN, recognition_kind_of
@@ -234,7 +235,8 @@ class RecognitionService:
         missing_language_pack = self._session and self._session.missing_pack
         alerts = []
         for obstacle in self._list_recognition_obstacles():
-            advice = f"run `{obstacle.command}`" if obstacle.command else None
+            command = obstacle.command
+            advice = Notice(f"run `{command}`", code=NoticeCode.NAMES_COMMAND) if command else None
             # Recognition continues without a language pack, so a missing one is no fault.
             alerts.append(
                 AlertKind.RECOGNITION.note(obstacle.problem, advice)

@@ -3,7 +3,7 @@
 import sqlite3
 from collections.abc import Collection, Iterator
 
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import forwarding_reports
@@ -35,18 +35,16 @@ from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.items.states import current_version, owner_of, state_of
 from pknd.storage.store.records.lookup import StoredRecord
 
-SENT_COPY_PREFIX = "a copy of "
-"""The beginning of each warning of `warn_of_sent_copies`."""
-
 
 def warn_of_sent_copies(db: sqlite3.Connection, view: PeopleView, source: Cid) -> Iterator[str]:
     """Warn that a change or deletion of the user's note does not reach the copies that went with answers."""
     for copy in list_sent_copies(db, view, source):
         title = state_of(db, source).text_merge.title
         yield Notice(
-            f"{SENT_COPY_PREFIX}{title!r} was {copy.fate_in_words}, and stays as it is;"
+            f"a copy of {title!r} was {copy.fate_in_words}, and stays as it is;"
             f" to take it back, delete your answer to {copy.title!r}",
             NextStep(Step.SHOW_ITEM, {"item": copy.question}),
+            NoticeCode.SENT_COPY,
         )
 
 

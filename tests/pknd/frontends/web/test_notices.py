@@ -7,6 +7,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.frontends.web.notices.board import NoticeBoard, PageNotice
 from pknd.frontends.web.notices.computer import fault_notices
 from tests.support.inside import Inside
@@ -120,3 +121,15 @@ async def test_the_longest_list_of_results_says_that_it_is_cut(anna, browser: Br
         await published(anna, f"# {title}", "private")
     assert "These are the first 2 results" in (await browser.get("/search?q=kites&more=1"))[1]
     assert "These are the first" not in (await browser.get("/search?q=silk&more=1"))[1]
+
+
+def test_a_backtick_in_a_name_hides_no_advice() -> None:
+    named = AlertKind.CLOCK.fault("a clock is wrong", "ask `o´ to correct it")
+    command = AlertKind.RECOGNITION.fault(
+        "a program is missing", Notice("run `apt`", code=NoticeCode.NAMES_COMMAND)
+    )
+    notices = fault_notices((), [named, command], back="/")
+    assert [(notice.advice, notice.command) for notice in notices] == [
+        ("Ask `o´ to correct it.", ""),
+        ("", "run `apt`"),
+    ]

@@ -12,6 +12,7 @@ from aiohttp import web
 
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.readers import FolderReadersChanged, FolderReadersRequest
+from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
@@ -75,7 +76,10 @@ async def _with_single_failures(
 async def _report_outcome(
     back: str, request: web.Request, failed: Sequence[UnmovedItem]
 ) -> web.StreamResponse:
-    messages = [f"“{item.title}” keeps its readers: {item.reason}" for item in failed[:_MAX_FAILURE_WARNINGS]]
+    messages = [
+        joined(f"“{item.title}” keeps its readers", item.reason, ": ")
+        for item in failed[:_MAX_FAILURE_WARNINGS]
+    ]
     if len(failed) > _MAX_FAILURE_WARNINGS:
         messages.append(f"{len(failed) - _MAX_FAILURE_WARNINGS} more keep theirs too")
     return request.app[CONTEXT].redirect_with_warnings(

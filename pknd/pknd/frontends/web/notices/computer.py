@@ -10,7 +10,7 @@ from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.circles import FRIENDS_QUESTION, TEAM_LEARNS_FRIENDS
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
 from pkn_protocol.control.status import NEWER_RELEASE, Alert, OpenConsent, OpenDefault
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.visibility import MEANING, QUESTION
 from pknd.base.advice import with_advice
 from pknd.frontends.web.common.advice import StepLink, link_for_hint
@@ -63,7 +63,7 @@ def delivery_notice(
 def alert_notice(alert: Alert, back: str) -> PageNotice:
     step = alert.next if with_advice(alert.next) else alert.hint
     link = link_for_hint(step)
-    advice = "" if "`" in step else str(step)
+    advice = "" if NoticeCode.NAMES_COMMAND.matches(step) else str(step)
     needs_terminal = link is None and with_advice(step) != advice
     dismissal = Answer("Dismiss", "back", back)
     return PageNotice(

@@ -14,6 +14,7 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
+from pkn_protocol.control.steps import joined
 from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
 from pknd.frontends.web.common.trees import (
@@ -113,9 +114,9 @@ async def _change_folder_readers(request: web.Request) -> web.StreamResponse:
             [TreeRequest(readers_request.audience, folder=new_path, limit=1)]
         )
         return await _show_folder_readers(request, fields, done=result, there=target_folder)
-    messages = [f'"{page.title}" stays: {page.reason}' for page in result.left]
+    messages = [joined(f'"{page.title}" stays', page.reason, ": ") for page in result.left]
     messages += dict.fromkeys(
-        f'"{page.title}": {warning}' if result.updates else warning
+        joined(f'"{page.title}"', warning, ": ") if result.updates else warning
         for page in result.moved
         for warning in page.warnings
     )

@@ -13,6 +13,7 @@ from pkn_protocol.control.backups import CheckWordsRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pkn_system import system
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.frontends.web.context import CONTEXT, WebContext, form_field, redirect_to
 from pknd.frontends.web.routing import WebRoute, post
@@ -97,7 +98,7 @@ def _zip_export(folder: Path, summary: ExportSummary) -> Path:
             archive.write(path, path.relative_to(folder.parent).as_posix())
         for name, notes in (("MISSING.txt", summary.missing), ("NOTES.txt", summary.notes)):
             if notes:
-                archive.writestr(name, "".join(f"{note.path}: {note.note}\n" for note in notes))
+                archive.writestr(name, "".join(f"{note.path}: {with_advice(note.note)}\n" for note in notes))
     return file
 
 

@@ -252,8 +252,7 @@ async def _handle_action(notices: _PendingNotices, request: web.Request) -> web.
     warnings = [warning for warning in circle.warnings if warning != circle.untold]  # A notice says that.
     if action == "add" and circle_request.name:
         warnings += _confirm_member_name(await context.known_people(), people[0], circle_request.name)
-    # The form has a field in place of the flag.
-    notices[circle.name] = [warning.partition("; --past")[0] for warning in warnings]
+    notices[circle.name] = warnings
     return redirect_to(
         _circle_address(circle.name, "" if action in ("new", "join", "continue") else "/people")
     )
