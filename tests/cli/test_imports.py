@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from platformdirs import user_data_path
 
+from pkn_cli.catalogue import COMMANDS
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.query import QueryResult
 from pkn_system.home import home_folder
@@ -57,3 +58,33 @@ def test_query_loads_only_what_it_needs(home: Path, daemon: FakeDaemon) -> None:
     loaded = json.loads(done.stderr)
     assert not FORBIDDEN & set(loaded)
     assert [name for name in loaded if name.startswith("pkn_cli.commands.")] == ["pkn_cli.commands.query"]
+
+
+def run_after_main(code: str, *arguments: str) -> str:
+    """Run `pkn` and then `code` in a new interpreter, since a test's fork has loaded all modules already."""
+    start = "import sys\nfrom pkn_cli.main import main\ntry: main()\nexcept SystemExit: pass\n"
+    command = [sys.executable, "-c", start + code, *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+
+
+@pytest.mark.skipif(sys.version_info < (3, 15), reason="Python 3.14 loads all imports at once")
+def test_a_command_loads_a_module_when_it_uses_it() -> None:
+    loaded = run_after_main("print(*sys.modules)", "show", "--help").split()
+    assert "pkn_cli.commands.show" in loaded
+    # Python itself defers _colorize, which a careless filter would undo.
+    assert not {"pkn_cli.output.detail", "socket", "_colorize"}.intersection(loaded)
+
+
+@pytest.mark.slow
+def test_every_command_is_found_with_lazy_imports() -> None:
+    code = "from pkn_cli.root import COMMANDS, pkn\nprint(*(pkn.get_command(None, n).name for n in COMMANDS))"
+    assert run_after_main(code, "--version").splitlines()[-1].split() == list(COMMANDS)
+
+
+def test_a_missing_library_fails_where_it_is_expected() -> None:
+    code = (
+        "sys.modules['rich'] = None\n"
+        "try: from pkn_cli.output.markdown import render_markdown\n"
+        "except ImportError: print('missing')"
+    )
+    assert run_after_main(code, "--version").endswith("missing\n")

@@ -32,8 +32,8 @@ from pkn_protocol.control.items import (
     TimedParagraph,
     Version,
 )
+from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.pages import CHANGES, Comparison
-from pkn_protocol.control.people import Trust
 from pkn_protocol.naming import name_author, name_signer
 
 JPEG_KEY = "jpeg"

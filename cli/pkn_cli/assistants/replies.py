@@ -11,7 +11,7 @@ from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.assistants import AUTHORSHIP, MAX_AUTHORSHIP_ITEMS, WEB_ADDRESS, AuthorshipRequest
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.items import ItemDetail, ShareBy
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.query import FoundComment, FurtherPassage, Hit
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.summaries import ItemSummary

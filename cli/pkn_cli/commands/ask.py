@@ -28,8 +28,7 @@ from pkn_protocol.control.discovering import (
     WhoRequest,
 )
 from pkn_protocol.control.items import ITEM, PUBLISH, Published, PublishRequest
-from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.naming import name_far_expert
 

@@ -30,7 +30,7 @@ from pkn_protocol.control.discovering import (
     FarExpert,
     WhoRequest,
 )
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.naming import name_by_id, name_far_expert
 from pkn_protocol.search.typed_query import read_query

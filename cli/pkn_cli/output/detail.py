@@ -39,8 +39,7 @@ from pkn_cli.output.wrapping import wrap
 from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.comments import CHANGED, GONE, AnswerNote
 from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState, TimedParagraph
-from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.references import item_link
 from pkn_protocol.control.threads import in_threads, is_by_stranger, standing, unfolded, without_decisions
 from pkn_protocol.control.verdicts import Verdict

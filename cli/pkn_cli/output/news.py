@@ -18,9 +18,8 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_cli.output.wrapping import print_below, wrap
 from pkn_protocol import news_words
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.news import NewsLine, NewsReason
-from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.naming import name_by_id, name_writer
 from pkn_protocol.news_words import name_actor
