@@ -50,4 +50,4 @@ def _describe_next_step(advice: str) -> str:
     values = {**_PLACEHOLDER_NAMES, **advice.next_step.facts, "pkn": "pkn"}
     pattern = STEP_TEXTS[advice.next_step.step]
     command = re.sub(r"\{(\w+)\}", lambda match: values.get(match[1], match[1].upper()), pattern)
-    return f"{advice}; {command}" if advice else command
+    return f"{advice!s}; {command}" if advice else command
