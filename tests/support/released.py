@@ -32,8 +32,9 @@ RELEASES = {
     "0.15.0": "aa231b964816667df38dc1157f07d6ab34eafe30",
 }
 NEWEST_RELEASE = list(RELEASES)[-1]
+OLDEST_PEER = "0.15.0"
 BRIDGE = "0.14.0"
-"""The release that connects to this program and to all older ones, and so is their partner in tests."""
+"""The last release that connects to all older ones, and so is their partner in tests that make old data."""
 _REPOSITORY = Path(__file__).parents[2]
 
 

@@ -49,7 +49,7 @@ def read_certificate(host: str, port: int) -> bytes:
 async def shake_hands(host: str, certificate: bytes, version: int, claim: str) -> None:
     author, device = (Ed25519Key.from_seed(os.urandom(32)) for _ in range(2))
     block = Consent.of(AuthorId(author.public), device, 5).signed_by(author).block
-    local = Local(AuthorId(author.public), device, block, "pkn/0.14.0", bytes(32), 0, 2, version)
+    local = Local(AuthorId(author.public), device, block, "pkn/0.15.0", bytes(32), 0, 2, version)
     handshake = ClientHandshake(
         local,
         nonce=os.urandom(32),

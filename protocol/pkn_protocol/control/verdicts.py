@@ -6,7 +6,7 @@ STILL_TRUE = "still-true"
 OUT_OF_DATE = "out-of-date"
 SOLVED = "solved"
 MARK_TEXTS = {STILL_TRUE: "Still true.", OUT_OF_DATE: "Out of date.", SOLVED: "This solved it."}
-"""The fixed opening words of a comment that carries each mark, for programs that do not know marks."""
+"""The fixed opening words of a comment that carries each mark."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -97,7 +97,7 @@ def duplicate_copies(side: Side) -> dict[Cid, Cid]:
 
 
 def strip_fallback_text(comment: Comment, text: str) -> str:
-    """Remove the parts of a comment's text that are there only for older releases.
+    """Remove the parts of a comment's text that repeat its fields.
 
     These are the original writer's name at the start, and the link to the attached note at the end.
     """

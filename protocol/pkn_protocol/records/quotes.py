@@ -7,16 +7,13 @@ from pkn_protocol.records.model import Comment, Quote, Record
 RESOLVED = "resolved"
 REOPENED = "reopened"
 THREAD_MARK_TEXTS = {RESOLVED: "Resolved.", REOPENED: "Reopened."}
-"""The text that begins a reply which resolves or reopens a thread, by the reply's `mark`.
-
-The text is for older programs, which do not know these marks.
-"""
+"""The text that begins a reply which resolves or reopens a thread, by the reply's `mark`."""
 
 
 def quote_prefix(quote: Quote | None) -> str:
     """Format a quoted passage as the start of a comment's `text`.
 
-    The prefix is for older programs, which do not know the field `quote`.
+    The prefix shows the passage wherever only the text is read.
     """
     if quote is None:
         return ""

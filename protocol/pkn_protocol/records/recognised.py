@@ -22,10 +22,7 @@ RECOGNISED_MARK = "words"
 SPEECH = "speech"
 SCAN = "scan"
 HEADING = "Words that a program recognised in this file:"
-"""The first paragraph of a comment with recognised text.
-
-It is for older programs, which show such a comment like any other.
-"""
+"""The first paragraph of a comment with recognised text."""
 POSITIONS_PER_PAGE = 1000
 """The number of positions that are reserved for the paragraphs of one scanned page.
 

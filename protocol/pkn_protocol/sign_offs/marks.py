@@ -18,10 +18,7 @@ MARK_TEXTS = {
     READ: "I have read this.",
     APPROVED: "Approved.",
 }
-"""The opening words of the comment for each kind of sign-off (its "mark").
-
-They are meant for programs that do not know sign-offs.
-"""
+"""The opening words of the comment for each kind of sign-off (its "mark")."""
 MAX_ANSWERED_REQUESTS = 16
 MAX_SIGNER_NAME_BYTES = 512
 """Length limit of the signer's name, the same as for the name in a profile."""

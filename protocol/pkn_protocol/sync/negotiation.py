@@ -117,9 +117,6 @@ class Negotiation:
         self._want_deadline = now + WANT_PATIENCE_MS
         if self._agreement.hear(want):
             self._comparisons.wants_changed()
-            if self._shared.horizon.blocked:
-                # Whether blocked colleagues are wanted depends on the peer's want.
-                self.horizon_changed()
             if self._agreement.peer_want.number > 1:
                 self._comparisons.set_due()
 

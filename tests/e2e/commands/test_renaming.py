@@ -5,9 +5,8 @@ from nacl.signing import SigningKey
 
 from pkn_protocol.records.ids import AuthorId, did_key
 from tests.support.folders import write
-from tests.support.harness import running, wait_for
+from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
-from tests.support.released import ReleasedNode
 
 pytestmark = pytest.mark.slow
 
@@ -108,21 +107,6 @@ def test_another_admin_s_name_attracts_nothing(anna, ben, tmp_path):
         "trusted",
     )
     assert listed(anna, "audience") == {"Will": "private", "Salaries": "pay"}
-
-
-@pytest.mark.needs("release")
-def test_a_member_on_the_last_release_goes_on_in_a_renamed_team(anna, tmp_path):
-    with running(ben := ReleasedNode("Ben", tmp_path, "0.14.0")):
-        anna.pkn("team", "new", "aero")
-        anna.pkn("team", "rename", "aero", "wings")
-        ben.pkn("join", anna.pkn("invite", "--team", "wings")["invitation"])
-        anna.pkn("team", "rename", "wings", "flight")
-        anna.pkn("team", "role", "flight", "Ben", "admin", "--yes")
-        anna.pkn("tag", anna.publish("# Rota\n", "--to", "flight"), "weekly")
-        wait_for("the page", lambda: listed(ben, "tags", "--team", "aero") == {"Rota": ["weekly"]})
-        wait_for("the later change", lambda: ben.pkn("team", "show", "aero")["admin"])
-        ben.publish("# Leave\n", "--to", "aero")
-        wait_for("the answer", lambda: listed(anna, "audience").get("Leave") == "flight")
 
 
 def test_a_mention_shows_the_present_name(anna, ben):

@@ -18,7 +18,7 @@ from tests.support.assistant import assistant
 from tests.support.authoring import lose_text
 from tests.support.chain import link, on_terminal
 from tests.support.folders import write
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, wait_for
 from tests.support.helpers import awake, befriend_apart, join_as_readers, new_helper, second_computer
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.photos import photo
@@ -405,25 +405,9 @@ def test_a_trasher_whose_clock_is_behind_hides_no_page_from_its_writer(anna, tmp
 
 
 @pytest.mark.needs("release")
-@pytest.mark.parametrize("audience", ["trusted", "public"])
-def test_a_reader_with_0_14_loses_it_and_gets_it_back(anna, tmp_path, audience):
-    item = note_with_picture(anna, tmp_path / "notes", audience)
-    anna.pkn("comment", item, "Mind the walrus.")
-    with running(bruno := ReleasedNode("Bruno", tmp_path, BRIDGE)):
-        trust_each_other(anna, bruno)
-        bruno.connect(anna)
-        wait_for("the note", lambda: "walrus" in bruno.run("show", item).stdout)
-        anna.pkn("retract", item, "--yes")
-        wait_for("the deletion", lambda: kinds_held(bruno) == {"retraction"})
-        restore(anna, item)
-        wait_for("the note", lambda: "marzipan" in bruno.run("show", item).stdout)
-        wait_for("the picture", lambda: bool(bruno.pkn("show", item)["linked"]))
-        assert "comment" not in kinds_held(bruno)
-
-
-@pytest.mark.needs("release")
 def test_her_computer_with_0_14_gets_the_trash_when_it_is_upgraded(tmp_path):
-    desk, old_laptop = Node("Anna", tmp_path), ReleasedNode("Laptop", tmp_path, BRIDGE)
+    desk = ReleasedNode("Anna", tmp_path, "0.15.0")
+    old_laptop = ReleasedNode("Laptop", tmp_path, BRIDGE)
     with running(desk):
         items = [desk.publish(f"# {to}\n", "--to", to) for to in ("private", "public", "trusted")]
         words = str(desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])

@@ -1,7 +1,6 @@
 """What a removed computer wrote is kept without effect, until its owner says what is hers."""
 
 import shutil
-import sqlite3
 from contextlib import closing
 from urllib.parse import urljoin
 
@@ -215,13 +214,3 @@ def test_the_browser_keeps_its_place_asks_before_discarding_and_needs_the_words(
         page.get_by_role("button", name="Yes, go ahead").click()
         expect(page.get_by_role("heading", name="Edit: Oven")).to_be_visible()
         assert loss.review().keys() == {"Route", "Oven", "Bank"}
-
-
-def test_the_plan_names_holders_that_would_delete(tmp_path):
-    loss = Loss(tmp_path)
-    with awake(desk := loss.desk):
-        for agent, is_named in ("pkn/0.15.0", False), ("pkn/0.14.0", True):
-            with closing(sqlite3.connect(desk.home / "pkn.db")) as db, db:
-                db.execute("UPDATE peer SET version = ?", (agent,))
-            warnings = desk.pkn("device", "remove", loss.device, "--dry-run")["warnings"]
-            assert any(warning.startswith("Carla may delete") for warning in warnings) == is_named

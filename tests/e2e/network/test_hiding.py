@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode, settle
-from tests.support.released import BRIDGE, ReleasedNode
+from tests.support.released import OLDEST_PEER, ReleasedNode
 
 
 def test_a_stranger_learns_nothing_until_he_shows_an_invitation(tmp_path: Path) -> None:
@@ -68,7 +68,7 @@ def test_the_setting_holds_at_once_and_a_waiting_stranger_does_not_delay_the_end
 @pytest.mark.needs("release")
 def test_links_and_pairing_work_and_peers_are_found_by_name(tmp_path: Path) -> None:
     anna, bruno, laptop = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Laptop"))
-    with running(anna, bruno, old := ReleasedNode("Olga", tmp_path, BRIDGE)):
+    with running(anna, bruno, old := ReleasedNode("Olga", tmp_path, OLDEST_PEER)):
         for node in (anna, bruno):
             node.pkn("config", "set", "hidden", "true")
         anna.pkn("team", "new", "aero")
@@ -76,11 +76,7 @@ def test_links_and_pairing_work_and_peers_are_found_by_name(tmp_path: Path) -> N
         link = anna.pkn("invite", "--team", "aero")["invitation"]
         assert bruno.pkn("join", link)["state"] == "joined"
         link = anna.pkn("invite", "--team", "aero")["invitation"]
-        assert "if you are one of them, upgrade pkn" in old.run("join", link).stdout
-        assert anna.id not in old.run("peers", "--json").stdout
-        anna.pkn("config", "set", "hidden", "automatic")
         assert old.pkn("join", link)["state"] == "joined"
-        anna.pkn("config", "set", "hidden", "true")
         old.stop()
         old.start()
         old.connect(anna)

@@ -76,9 +76,9 @@ def test_an_edit_that_0_10_made_for_named_readers_reaches_them_after_the_upgrade
         with running(laptop):
             laptop.pkn("edit", note, "--append", "Bring plates.")
         assert not reads(ben, "plates")
-        with running(upgraded := Node("Laptop", tmp_path)):
-            upgraded.connect(ben)
-            wait_for("the edit", lambda: "plates" in ben.run("show", note).stdout)
+    with running(upgraded := Node("Laptop", tmp_path), reader := Node("Ben", tmp_path)):
+        upgraded.connect(reader)
+        wait_for("the edit", lambda: "plates" in reader.run("show", note).stdout)
 
 
 def test_a_web_page_that_0_5_saved_reaches_a_second_computer(tmp_path):

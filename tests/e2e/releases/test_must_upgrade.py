@@ -75,11 +75,11 @@ def team(tmp_path):
 @pytest.mark.parametrize(
     ("agent", "is_refused"),
     [
-        *((agent, True) for agent in ("pkn/0.1.0", "pkn/0.13.9", "pkn/0.13.0.dev1", "pkn-join/0.5.0")),
-        *((agent, False) for agent in ("pkn/0.14.0", "pkn/0.140.0", "pkn/1.0.0", "other/0.1.0", "", None)),
+        *((agent, True) for agent in ("pkn/0.1.0", "pkn/0.14.9", "pkn/0.14.0.dev1", "pkn-join/0.5.0")),
+        *((agent, False) for agent in ("pkn/0.15.0", "pkn/0.140.0", "pkn/1.0.0", "other/0.1.0", "", None)),
     ],
 )
-def test_only_a_pkn_before_0_14_is_refused(agent, is_refused):
+def test_only_a_pkn_before_0_15_is_refused(agent, is_refused):
     assert (explain_refusal(agent) is not None) is is_refused
 
 

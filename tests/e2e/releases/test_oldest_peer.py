@@ -1,4 +1,4 @@
-"""A peer with 0.14.0, the oldest release that may connect, syncs with this program both ways."""
+"""A peer with 0.15.0, the oldest release that may connect, syncs with this program both ways."""
 
 import os
 
@@ -7,7 +7,7 @@ import pytest
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.helpers import marks
 from tests.support.inside_node import InsideNode
-from tests.support.released import BRIDGE, ReleasedNode
+from tests.support.released import OLDEST_PEER, ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
 
@@ -22,7 +22,7 @@ def await_deletion(node, item):
 
 @pytest.mark.parametrize("is_founder_old", [False, True])
 def test_notes_pages_comments_and_deletions_travel_both_ways(tmp_path, is_founder_old):
-    new, old = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, BRIDGE)
+    new, old = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, OLDEST_PEER)
     founder, member = (old, new) if is_founder_old else (new, old)
     with running(new, old):
         founder.pkn("team", "new", "aero")
@@ -45,9 +45,9 @@ def test_notes_pages_comments_and_deletions_travel_both_ways(tmp_path, is_founde
 
 
 @pytest.mark.parametrize("old_name", ["Anna", "Ben", "Server"])
-def test_parcels_travel_when_the_sender_the_reader_or_the_helper_has_0_14(tmp_path, old_name):
+def test_parcels_travel_when_the_sender_the_reader_or_the_helper_is_old(tmp_path, old_name):
     anna, ben, server = (
-        ReleasedNode(name, tmp_path, BRIDGE) if name == old_name else InsideNode(name, tmp_path)
+        ReleasedNode(name, tmp_path, OLDEST_PEER) if name == old_name else InsideNode(name, tmp_path)
         for name in ("Anna", "Ben", "Server")
     )
     film = tmp_path / "film.bin"

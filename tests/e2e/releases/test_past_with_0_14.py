@@ -1,12 +1,11 @@
-"""Release 0.14.0 obeys a bridge as a deletion: a friend syncs on, and an own computer loses nothing."""
+"""Release 0.14.0 obeys an ancestry record as a deletion, so none is written until all have upgraded."""
 
 import pytest
 
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
-from pkn_protocol.sync import download
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode
-from tests.support.released import BRIDGE, ReleasedNode
+from tests.support.released import BRIDGE, OLDEST_PEER, ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
 
@@ -30,39 +29,13 @@ def waiting_alerts(node):
     return [one["text"] for one in node.pkn("status")["alerts"] if one["code"] == "device-without-past"]
 
 
-@pytest.mark.parametrize("refusals", [download.MAX_REPLACED_REFUSALS, 1])
-def test_a_friend_with_0_14_stays_in_step(tmp_path, monkeypatch, refusals):
-    monkeypatch.setattr(download, "MAX_REPLACED_REFUSALS", refusals)
-    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, BRIDGE)
-    with running(anna):
-        item = anna.publish("# Oven\n\nHeat it.\n", "--to", "trusted")
-        with running(bruno):
-            trust_each_other(anna, bruno)
-            bruno.connect(anna)
-            for number in range(5):
-                edit(anna, item, [number])
-                await_text(bruno, item, f"to {number}.")
-        edit(anna, item, range(5, 5 + EDITS))
-        with running(bruno):
-            bruno.connect(anna)
-            await_text(bruno, item, f"to {4 + EDITS}.")
-            wait_for("one current version", lambda: len(bruno.pkn("show", item)["heads"]) == 1)
-            other = bruno.publish("# Oven\n\nHeat it.\n", "--to", "trusted")
-            for number in range(4):
-                edit(bruno, other, [number])
-                await_text(anna, other, f"to {number}.")
-            bruno.pkn("comment", item, "Thanks.")
-            await_text(anna, item, "Thanks.")
-            assert anna.online() == bruno.online() == 1
-        assert anna.pkn("show", item)["versions"] == 6 + EDITS
-
-
 @pytest.mark.parametrize("audience", ["trusted", "public"])
-def test_a_later_reader_of_a_writer_with_0_14_gets_comments_and_knows_the_owner(tmp_path, audience):
-    bruno = ReleasedNode("Bruno", tmp_path, BRIDGE)
-    with running(bruno, anna := InsideNode("Anna", tmp_path), carl := InsideNode("Carl", tmp_path)):
-        item = bruno.publish("# Oven\n\nHeat it.\n", "--to", audience)
-        edit(bruno, item, range(2))
+def test_a_later_reader_of_versions_by_0_14_gets_comments_and_knows_the_owner(tmp_path, audience):
+    with running(old := ReleasedNode("Bruno", tmp_path, BRIDGE)):
+        item = old.publish("# Oven\n\nHeat it.\n", "--to", audience)
+        edit(old, item, range(2))
+    bruno, anna, carl = (InsideNode(name, tmp_path) for name in ("Bruno", "Anna", "Carl"))
+    with running(bruno, anna, carl):
         for reader in anna, carl:
             trust_each_other(reader, bruno)
             reader.connect(bruno)
@@ -74,7 +47,8 @@ def test_a_later_reader_of_a_writer_with_0_14_gets_comments_and_knows_the_owner(
 
 
 def test_bridges_wait_until_her_other_computer_has_upgraded(tmp_path):
-    desk, old_laptop = Node("Anna", tmp_path), ReleasedNode("Laptop", tmp_path, BRIDGE)
+    desk: Node
+    desk, old_laptop = (ReleasedNode(name, tmp_path, BRIDGE) for name in ("Anna", "Laptop"))
     with running(desk):
         item = desk.publish("# Oven\n\nBea is a zebrafish.\n", "--to", "trusted")
         words = str(desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])
@@ -89,6 +63,7 @@ def test_bridges_wait_until_her_other_computer_has_upgraded(tmp_path):
             assert "zebrafish" in old_laptop.run("show", f"{item}@1").stdout
         finally:
             old_laptop.run("down")
+    with running(desk := Node("Anna", tmp_path)):
         edit(desk, item, range(4, EDITS))
         assert count_drops(desk) == 0
         [name] = [device["name"] for device in desk.pkn("device", "list")["devices"] if not device["this"]]
@@ -122,9 +97,9 @@ def test_the_upgrade_covers_the_items_of_0_14(tmp_path):
         assert "zebrafish" in anna.run("show", f"{item}@1").stdout
 
 
-def test_a_colleague_with_0_14_stays_in_step_with_somebody_who_blocks_a_member(tmp_path):
+def test_a_colleague_with_the_oldest_release_stays_in_step_with_somebody_who_blocks_a_member(tmp_path):
     anna, sam = InsideNode("Anna", tmp_path), InsideNode("Sam", tmp_path)
-    with running(anna, sam, bruno := ReleasedNode("Bruno", tmp_path, BRIDGE)):
+    with running(anna, sam, bruno := ReleasedNode("Bruno", tmp_path, OLDEST_PEER)):
         bruno.pkn("team", "new", "works")
         for member in anna, sam:
             member.pkn("join", bruno.pkn("invite", "--team", "works")["invitation"], "--yes")

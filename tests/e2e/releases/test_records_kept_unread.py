@@ -29,33 +29,31 @@ def found_aero(admin, member):
 
 def test_a_member_on_0_3_gets_folders_the_trash_and_erasures(tmp_path):
     anna, bruno = ReleasedNode("Anna", tmp_path, BRIDGE), ReleasedNode("Bruno", tmp_path, "0.3.0")
-    with running(anna):
-        with running(bruno):
-            found_aero(anna, bruno)
-            fax = anna.publish("# Fax\n\nIn the cellar.\n", *AS_PAGE)
-            wifi = bruno.publish("# Wifi\n\nThe key is qqsecret.\n", *AS_PAGE)
-            note = bruno.publish("# Rota\n\nMonday.\n", "--to", "aero")
-            bruno.pkn("comment", wifi, "Or qqsecret.")
-            wait_for("Bruno's work", lambda: bool(comments(anna, wifi)) and "Monday" in text(anna, note))
-            anna.pkn("move", wifi, "--folder", "lab")
-            anna.pkn("edit", "lab/", "--title", "Laboratory", "--team", "aero")
-            anna.pkn("trash", "add", fax)
-            anna.pkn("edit", note, "-", text="# Rota\n\nFriday.\n")
-            anna.pkn("erase", "--words", "qqsecret", "--team", "aero", "--yes")
-            sealed = "SELECT id FROM record WHERE kind = 'sealed'"
-            wait_for(
-                "all records", lambda: set(anna.asked_of_disk(sealed)) <= set(bruno.asked_of_disk(sealed))
-            )
-            assert "Monday" in text(bruno, note) and comments(bruno, wifi)
+    with running(anna), running(bruno):
+        found_aero(anna, bruno)
+        fax = anna.publish("# Fax\n\nIn the cellar.\n", *AS_PAGE)
+        wifi = bruno.publish("# Wifi\n\nThe key is qqsecret.\n", *AS_PAGE)
+        note = bruno.publish("# Rota\n\nMonday.\n", "--to", "aero")
+        bruno.pkn("comment", wifi, "Or qqsecret.")
+        wait_for("Bruno's work", lambda: bool(comments(anna, wifi)) and "Monday" in text(anna, note))
+        anna.pkn("move", wifi, "--folder", "lab")
+        anna.pkn("edit", "lab/", "--title", "Laboratory", "--team", "aero")
+        anna.pkn("trash", "add", fax)
+        anna.pkn("edit", note, "-", text="# Rota\n\nFriday.\n")
+        anna.pkn("erase", "--words", "qqsecret", "--team", "aero", "--yes")
+        sealed = "SELECT id FROM record WHERE kind = 'sealed'"
+        wait_for("all records", lambda: set(anna.asked_of_disk(sealed)) <= set(bruno.asked_of_disk(sealed)))
+        assert "Monday" in text(bruno, note) and comments(bruno, wifi)
 
-        kill_in_migration(bruno.home)
-        with running(upgraded := Node("Bruno", tmp_path)):
-            assert upgraded.pkn("verify")["bad"] == []
-            tree = upgraded.run("list", "--tree", "--team", "aero").stdout
-            assert "Laboratory" in tree and "Wifi" in tree and "Fax" not in tree
-            assert "qqsecret" not in text(upgraded, wifi) and not comments(upgraded, wifi)
-            # The release fetched no text for a version that it hid.
-            upgraded.connect(anna)
+    kill_in_migration(bruno.home)
+    with running(upgraded := Node("Bruno", tmp_path)):
+        assert upgraded.pkn("verify")["bad"] == []
+        tree = upgraded.run("list", "--tree", "--team", "aero").stdout
+        assert "Laboratory" in tree and "Wifi" in tree and "Fax" not in tree
+        assert "qqsecret" not in text(upgraded, wifi) and not comments(upgraded, wifi)
+        # The release fetched no text for a version that it hid.
+        with running(admin := Node("Anna", tmp_path)):
+            upgraded.connect(admin)
             wait_for("the admin's edit", lambda: "Friday" in text(upgraded, note))
 
 

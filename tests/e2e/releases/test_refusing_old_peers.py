@@ -1,4 +1,4 @@
-"""A real peer with release 0.13.0 is refused at every entrance, and both sides learn why."""
+"""A real peer with release 0.14.0 is refused at every entrance, and both sides learn why."""
 
 import pytest
 
@@ -8,8 +8,8 @@ from tests.support.released import ReleasedNode
 from tests.support.storages import free_ports
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
-OLD = "0.13.0"
-REASON = "the computer with pkn 0.13.0 must upgrade to 0.14.0 or newer"
+OLD = "0.14.0"
+REASON = "the computer with pkn 0.14.0 must upgrade to 0.15.0 or newer"
 
 
 def complaint(node, *words):
@@ -45,6 +45,13 @@ def test_old_friends_learn_why_and_catch_up_after_the_upgrade(tmp_path, caller):
             bea.connect(anna)
             wait_for("both notes", lambda: bool(anna.titles("glue") and bea.titles("paint")))
             assert "upgrade" not in complaint(anna, "peers") + complaint(anna, "status")
+
+
+def test_a_computer_that_is_not_visible_gives_the_reason_but_no_name(tmp_path):
+    with running(anna := InsideNode("Anna", tmp_path), bea := ReleasedNode("Bea", tmp_path, OLD)):
+        anna.pkn("config", "set", "hidden", "true")
+        assert REASON in complaint(bea, "connect", anna.address)
+        assert anna.id not in bea.run("peers", "--json").stdout
 
 
 def test_an_invitation_gives_the_reason_whoever_is_old(tmp_path):

@@ -1,4 +1,4 @@
-"""Teams beside a real pkn 0.14.0, which begins each team with rosters, and the founder's upgrade from it."""
+"""Teams that a real pkn 0.14.0 began with rosters, while their members upgrade."""
 
 import shutil
 from collections.abc import Iterator
@@ -146,17 +146,19 @@ def test_the_founders_upgrade_converts_a_team_and_its_members_lose_nothing(compu
     team = anna.pkn("team", "show", "aero")
     assert (team["owner"]["name"], team["mine"], team["admin"], team["links"]) == ("Anna", True, True, 1)
     write(anna, "Converted")
-    bruno.start().connect(anna)
+    bruno = computers.new("Bruno")
+    bruno.connect(anna)
     await_page(bruno, "Converted")
-    erik = computers.old("Erik")
+    erik = computers.new("Erik")
     erik.pkn("join", link)
     for title in ("Handbook", "Legacy", "Converted"):
         await_page(erik, title)
     erik.stop()
 
-    # Chiara hears of the log from a member with 0.14.0, and still lacks the time before she joined.
+    # Chiara hears of the log from a member, and still lacks the time before she joined.
     anna.stop()
-    chiara.start().connect(bruno)
+    chiara = computers.new("Chiara")
+    chiara.connect(bruno)
     await_page(chiara, "Converted")
     await_page(bruno, "Offline")
     write(bruno, "Answer")
@@ -173,48 +175,38 @@ def test_the_founders_upgrade_converts_a_team_and_its_members_lose_nothing(compu
     assert has_page(bruno, "Offline")
 
 
-def test_a_new_team_has_members_with_the_old_release(computers: Computers) -> None:
-    anna, bruno, chiara = computers.new("Anna"), computers.old("Bruno"), computers.old("Chiara")
-    chiara.trust(anna)
-    anna.trust(chiara)
-    chiara.connect(anna)
-    found(anna, bruno)
-    anna.pkn("team", "add", "aero", "Chiara")
-    await_members(chiara, "Bruno", "Chiara")
-    write(chiara, "Answer")
-    await_page(anna, "Answer")
-    bruno.pkn("team", "leave", "aero", "--yes")
-    await_members(anna, "Chiara")
-
-    anna.pkn("team", "delete", "aero", "--yes")
-    await_members(chiara)
-    anna.pkn("team", "new", "aero")
-    write(anna, "Again")
-    anna.pkn("team", "add", "aero", "Chiara", "--past")
-    await_page(chiara, "Again")
-    assert not has_page(chiara, "Handbook")
-
-
-def test_an_upgraded_member_stays_in_a_team_of_rosters(computers: Computers) -> None:
-    anna, bruno, chiara = computers.old("Anna"), computers.new("Bruno"), computers.new("Chiara")
-    found(anna, bruno, chiara)
-    await_members(bruno, "Bruno", "Chiara")
-    write(bruno, "Answer")
-    await_page(anna, "Answer")
-    assert "only Anna, who made aero" in bruno.run("team", "remove", "aero", "Chiara", "--yes").stderr
-    anna.pkn("team", "remove", "aero", "Chiara")
-    await_members(bruno, "Bruno")
-    await_members(chiara)
+def test_members_pass_rosters_on_until_the_founder_upgrades(computers: Computers) -> None:
+    anna, bruno, chiara, dario = map(computers.old, ("Anna", "Bruno", "Chiara", "Dario"))
+    found(anna, bruno, chiara, dario)
+    await_members(chiara, "Bruno", "Chiara", "Dario")
+    chiara.stop()
+    dario.stop()
+    anna.pkn("team", "remove", "aero", "Dario")
     write(anna, "Afterwards")
     await_page(bruno, "Afterwards")
-    bruno.pkn("team", "leave", "aero", "--yes")
-    await_members(anna)
-    assert not has_log(anna) and not has_log(bruno)
+    anna.stop()
+
+    bruno, chiara = computers.upgrade(bruno), computers.new("Chiara")
+    chiara.connect(bruno)
+    await_members(chiara, "Bruno", "Chiara")
+    await_page(chiara, "Afterwards")
+    write(chiara, "Answer")
+    await_page(bruno, "Answer")
+    assert "only Anna, who made aero" in bruno.run("team", "remove", "aero", "Chiara", "--yes").stderr
+    chiara.pkn("team", "leave", "aero", "--yes")
+    assert not has_log(bruno) and not has_log(chiara)
+
+    anna = computers.new("Anna")
+    for member in (bruno, chiara):
+        member.connect(anna)
+    await_log(bruno)
+    await_page(anna, "Answer")
+    await_members(anna, "Bruno")
 
 
 @pytest.mark.parametrize("is_impatient", [False, True])
 def test_a_restored_backup_brings_no_removed_member_back(computers: Computers, is_impatient: bool) -> None:
-    anna, bruno, chiara = computers.old("Anna"), computers.new("Bruno"), computers.old("Chiara")
+    anna, bruno, chiara = map(computers.old, ("Anna", "Bruno", "Chiara"))
     found(anna, bruno, chiara)
     backup = str(computers.folder / "backup")
     anna.pkn("backup", backup)
@@ -231,7 +223,8 @@ def test_a_restored_backup_brings_no_removed_member_back(computers: Computers, i
     if is_impatient:
         link_of(anna)
     assert has_log(anna) is is_impatient
-    bruno.start().connect(anna)
+    bruno = computers.new("Bruno")
+    bruno.connect(anna)
     await_log(bruno)
     await_page(anna, "Secret")
     await_members(anna, "Bruno")
@@ -240,8 +233,11 @@ def test_a_restored_backup_brings_no_removed_member_back(computers: Computers, i
     await_page(anna, "Afterwards")
 
 
-def convert_with_removed_member(computers: Computers, bruno: Node, *others: Node) -> Node:
-    """Only Bruno hears that Anna removes the last of the others. Then she converts an older backup."""
+def convert_with_removed_member(computers: Computers, bruno: Node, *others: Node) -> list[Node]:
+    """Only Bruno hears that Anna removes the last of the others. Then she converts an older backup.
+
+    Return the upgraded computers of Anna and the others.
+    """
     anna = computers.old("Anna")
     found(anna, bruno, *others)
     backup = str(computers.folder / "backup")
@@ -257,24 +253,26 @@ def convert_with_removed_member(computers: Computers, bruno: Node, *others: Node
     Node("Anna", computers.folder).pkn("restore", backup, "--yes")
     anna = computers.new("Anna")
     resume(anna)
-    for other in others:
-        other.start().connect(anna)
+    upgraded = [computers.new(other.name) for other in others]
+    for other in upgraded:
+        other.connect(anna)
         await_log(other)
     write(anna, "Outdated")
-    for other in others:
+    for other in upgraded:
         await_page(other, "Outdated")
     anna.stop()
-    return anna
+    return [anna, *upgraded]
 
 
 @pytest.mark.parametrize("is_passed_by_member", [False, True])
 def test_who_knows_of_a_removal_writes_nothing_for_the_removed(
     computers: Computers, is_passed_by_member: bool
 ) -> None:
-    bruno, chiara = computers.new("Bruno"), computers.old("Chiara")
+    bruno, chiara = computers.old("Bruno"), computers.old("Chiara")
     others = [computers.old("Dario"), chiara] if is_passed_by_member else [chiara]
-    anna = convert_with_removed_member(computers, bruno, *others)
-    bruno.start().connect(others[0])
+    anna, *others = convert_with_removed_member(computers, bruno, *others)
+    bruno, chiara = computers.new("Bruno"), others[-1]
+    bruno.connect(others[0])
     if is_passed_by_member:
         await_log(bruno)
         refusal = bruno.run("publish", "-", "--to", "aero", text="# Leak").stderr
@@ -296,24 +294,11 @@ def test_who_knows_of_a_removal_writes_nothing_for_the_removed(
     assert lacks_newest_key(chiara, bruno)
 
 
-def test_a_member_with_the_old_release_tells_the_founder_of_her_removal(computers: Computers) -> None:
-    bruno, chiara = computers.old("Bruno"), computers.old("Chiara")
-    anna = convert_with_removed_member(computers, bruno, chiara)
-    bruno.start().connect(chiara)
-    await_log(bruno)
-    anna.start().connect(bruno)
-    for computer in (anna, bruno):
-        await_members(computer, "Bruno")
-    write(bruno, "Afterwards")
-    await_page(anna, "Afterwards")
-    assert lacks_newest_key(chiara, bruno)
-
-
 @pytest.mark.parametrize(("both_convert", "options"), [(False, ["--past"]), (True, ["--past"]), (True, [])])
 def test_a_member_who_was_added_again_stays(
     computers: Computers, both_convert: bool, options: list[str]
 ) -> None:
-    desk, bruno = computers.old("Anna"), computers.new("Bruno")
+    desk, bruno = computers.old("Anna"), computers.old("Bruno")
     desk.trust(bruno)
     bruno.trust(desk)
     found(desk, bruno)
@@ -334,13 +319,14 @@ def test_a_member_who_was_added_again_stays(
         link_of(desk)
         laptop.start()
     else:
-        desk.start()
+        desk = computers.new("Anna")
     desk.connect(laptop)
     write(laptop, "Converted")
     await_page(desk, "Converted")
     for computer in (laptop, desk):
         await_members(computer, "Bruno")
-    bruno.start().connect(laptop)
+    bruno = computers.new("Bruno")
+    bruno.connect(laptop)
     write(laptop, "Afterwards")
     await_page(bruno, "Afterwards")
     assert members(desk) == members(laptop) == {"Bruno"}
@@ -354,7 +340,7 @@ def test_the_founders_other_computer_keeps_its_say(computers: Computers, upgrade
     laptop = pair_laptop(computers, desk)
     laptop.stop()
     chiara.stop()
-    desk = computers.upgrade(desk)
+    desk, bruno = computers.upgrade(desk), computers.upgrade(bruno)
     desk.connect(bruno)
     await_log(bruno)
     desk.stop()
@@ -362,8 +348,8 @@ def test_the_founders_other_computer_keeps_its_say(computers: Computers, upgrade
 
     laptop.start().pkn("team", "remove", "aero", "Chiara", "--yes")
     write(laptop, "Secret")
+    laptop = computers.upgrade(laptop)
     if upgrades_apart:
-        laptop = computers.upgrade(laptop)
         link_of(laptop)
     desk.start().connect(laptop)
     bruno.start().connect(desk)
@@ -381,12 +367,12 @@ def test_a_link_of_the_other_computer_outlasts_the_conversion(computers: Compute
     laptop = pair_laptop(computers, desk)
     link = link_of(laptop)
     address = laptop.address
-    desk = computers.upgrade(desk)
-    desk.connect(laptop)
-    await_log(laptop)
     laptop.stop()
+    desk = computers.upgrade(desk)
+    link_of(desk)
     laptop = computers.start(Node("Laptop", computers.folder, listen=address))
-    wait_for("both links", lambda: laptop.pkn("team", "show", "aero")["links"] == 2)
+    desk.connect(laptop)
+    wait_for("all links", lambda: laptop.pkn("team", "show", "aero")["links"] == 3)
     bruno.pkn("join", link)
     await_page(bruno, "Handbook")
 
@@ -395,7 +381,7 @@ def test_a_repair_that_loses_the_log_does_not_go_back_to_the_rosters(computers: 
     anna, bruno, chiara = map(computers.old, ("Anna", "Bruno", "Chiara"))
     found(anna, bruno, chiara)
     chiara.stop()
-    anna = computers.upgrade(anna)
+    anna, bruno = computers.upgrade(anna), computers.upgrade(bruno)
     anna.connect(bruno)
     anna.pkn("team", "remove", "aero", "Chiara", "--yes")
     anna.pkn("team", "role", "aero", "Bruno", "admin", "--yes")
@@ -422,9 +408,10 @@ def test_a_log_from_before_the_upgrade_is_missed_too(computers: Computers) -> No
 
 
 def test_a_lost_continuation_does_not_go_back_to_the_rosters(computers: Computers) -> None:
-    anna, bruno = computers.old("Anna"), computers.new("Bruno")
+    anna, bruno = computers.old("Anna"), computers.old("Bruno")
     found(anna, bruno)
     anna.stop()
+    bruno = computers.upgrade(bruno)
     bruno.pkn("team", "continue", "aero", "--yes")
     lose_log(bruno)
     assert "lacks the latest changes" in bruno.run("team", "show", "aero").stderr
@@ -437,6 +424,7 @@ def test_a_recovered_founder_shuts_her_lost_computer_out(computers: Computers, h
     lost.trust(bruno)
     bruno.trust(lost)
     found(lost, bruno)
+    bruno = computers.upgrade(bruno)
     if had_upgraded:
         lost = computers.upgrade(lost)
         lost.connect(bruno)
@@ -459,13 +447,13 @@ def test_a_recovered_founder_shuts_her_lost_computer_out(computers: Computers, h
 
 
 def test_a_person_who_was_removed_twice_can_be_added_again(computers: Computers) -> None:
-    anna, bruno = computers.old("Anna"), computers.new("Bruno")
+    anna, bruno = computers.old("Anna"), computers.old("Bruno")
     anna.trust(bruno)
     bruno.trust(anna)
     found(anna, bruno)
     for _ in range(2):
         anna.pkn("team", "remove", "aero", bruno.id, "--yes")
-    anna = computers.upgrade(anna)
+    anna, bruno = computers.upgrade(anna), computers.upgrade(bruno)
     anna.connect(bruno)
     anna.pkn("team", "add", "aero", "Bruno")
     for writer, reader, title in ((anna, bruno, "Welcome"), (bruno, anna, "Thanks")):

@@ -5,7 +5,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pknd.base.errors import DomainError
 from tests.support import office
-from tests.support.harness import running, wait_for
+from tests.support.harness import running
 from tests.support.helpers import awake, id_of, second_computer
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode, settle
@@ -267,9 +267,9 @@ async def test_two_admins_who_admit_too_many_are_both_told(tmp_path, answer):
 def test_a_link_from_before_the_upgrade_admits_one_more(tmp_path):
     listen = f"127.0.0.1:{free_ports(1)[0]}"
     old = ReleasedNode("Anna", tmp_path, BRIDGE, listen=listen)
-    bea, carla, sam = guests = people(tmp_path, "Bea", "Carla", "Sam")
+    carla, sam = guests = people(tmp_path, "Carla", "Sam")
     with running(*guests):
-        with running(old):
+        with running(old, bea := ReleasedNode("Bea", tmp_path, BRIDGE)):
             found(old)
             link = link_of(old)
             bea.pkn("join", link)
@@ -278,41 +278,3 @@ def test_a_link_from_before_the_upgrade_admits_one_more(tmp_path):
         with running(anna):
             assert carla.pkn("join", link)["state"] == "joined"
             assert sam.pkn("join", link)["awaits_admin"]
-
-
-@pytest.mark.needs("release")
-def test_an_old_admin_admits_nobody_and_an_old_guest_waits(tmp_path):
-    anna, bea = people(tmp_path, "Anna", "Bea")
-    otto, olga = (ReleasedNode(name, tmp_path, BRIDGE) for name in ("Otto", "Olga"))
-    anna.listen = f"127.0.0.1:{free_ports(1)[0]}"
-    with running(otto, olga, bea):
-        with running(anna):
-            found(anna)
-            used = link_of(anna)
-            otto.pkn("join", used)
-            anna.pkn("team", "admin", "works", "Otto")
-            assert olga.run("join", used).returncode == 1 and waiting(anna) == ["Olga"]
-            anna.pkn("team", "admit", "works", "--all", "--yes")
-            wait_for("Olga to read", lambda: reads(olga))
-            link = link_of(anna)
-        bea.connect(otto)
-        assert bea.run("join", link).returncode == 1
-        assert len(otto.pkn("team", "show", "works")["members"]) == 2
-
-
-@pytest.mark.needs("release")
-def test_an_old_server_makes_no_link(tmp_path):
-    anna = InsideNode("Anna", tmp_path)
-    server = ReleasedNode("Server", tmp_path, BRIDGE)
-    with running(anna):
-        try:
-            pairing = anna.pkn("device", "invite")["invitation"]
-            server.pkn("up", "--join", pairing, "--listen", "127.0.0.1:0", "--no-mdns")
-            server.pkn("config", "set", "helper", "true")
-            found(anna)
-            wait_for("the team", lambda: reads(server))
-            assert anna.pkn("invite")["server"]
-            assert anna.pkn("invite", "--team", "works")["server"] is None
-            assert server.pkn("team", "show", "works")["links"] == 0
-        finally:
-            server.run("down")

@@ -172,9 +172,6 @@ def test_a_comment_that_0_8_kept_unread_reaches_the_author_after_the_upgrade(tmp
         if old_name == "Bea":
             wait_for("the comment on Bea's disk", lambda: records_of(bea, anna) >= 3)
         assert comments(bea, item) == []
-        people[old_name].stop()
-        with running(upgraded := InsideNode(old_name, tmp_path)):
-            for neighbour in (carla,) if old_name == "Bea" else (anna, bea):
-                upgraded.connect(neighbour)
-            author = upgraded if old_name == "Bea" else bea
-            wait_for("the comment at Bea's", lambda: comments(author, item) == ["Use borax."])
+    with running(author := InsideNode("Bea", tmp_path), between := InsideNode("Carla", tmp_path)):
+        between.connect(author)
+        wait_for("the comment at Bea's", lambda: comments(author, item) == ["Use borax."])

@@ -76,7 +76,8 @@ class MergeVersionPublisher:
             lambda db: [state_of(db, item) for item in _list_candidates(db, readable_epochs)]
         )
         await self._publish_due_merges(states, readable_epochs)
-        if self._publish_time_by_heads or await store.read(partial(_awaits_text, states=states)):
+        awaits_text = await store.read(partial(_awaits_text, states=states))
+        if awaits_text or self._publish_time_by_heads:
             next_turn = min(self._publish_time_by_heads.values(), default=math.inf)
             return Retry(max(next_turn - self._env.monotonic(), 0))
         return None

@@ -241,7 +241,7 @@ def _build_comment(
 
 
 def _describe_patch(patch: Patch) -> str:
-    """Describe a patch in plain text, for earlier releases that show only a comment's text."""
+    """Describe a patch in plain text, for search and exports, which read only a comment's text."""
     parts = [f"Title: {patch.title}"] if patch.title else []
     parts += [f"Add the tag {tag}" for tag in patch.tags_added]
     parts += [f"Remove the tag {tag}" for tag in patch.tags_removed]

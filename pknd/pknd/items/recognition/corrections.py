@@ -92,7 +92,7 @@ class Corrections:
             if part.id in ids
         ]
         drafts = recognised_word_drafts(stored.record, parts, same_heads(state), same_remarks(db, state.item))
-        # The words may be ones that the user wants gone, and earlier releases would show both wordings.
+        # The words may be ones that the user wants gone.
         ids |= {
             part.id
             for part in words.replaced_parts

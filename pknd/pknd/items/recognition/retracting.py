@@ -1,8 +1,4 @@
-"""Retraction of the user's comments with recognised words, once this machine has deleted those comments.
-
-Such a comment is deleted if its version of the file was deleted, or if the comment missed an erasure of
-words.
-"""
+"""Retraction of the user's comments with recognised words that have missed an erasure of words."""
 
 import sqlite3
 from functools import partial

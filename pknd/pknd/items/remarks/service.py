@@ -634,7 +634,7 @@ def audience_of_remark(db: sqlite3.Connection, target: StoredRecord, view: Peopl
 def _prefix_with_mark(text: str, mark: str) -> str:
     """Put the words for a verdict or other `mark`, such as "Out of date", before a comment's text.
 
-    Older releases ignore the `mark` field and show only the text.
+    Many views show only the text, which must not be empty.
     """
     text_by_mark = MARK_TEXTS | THREAD_MARK_TEXTS | {CLOSED: CLOSED_TEXT}
     if (prefix := text_by_mark.get(mark)) is None:

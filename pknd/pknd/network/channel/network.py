@@ -30,6 +30,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.tasks import Tasks
+from pknd.base.version import explain_refusal
 from pknd.formats.http_client.routes import Direct, RouteChooser, Traffic
 from pknd.network.channel.block_sink import BlockSink
 from pknd.network.channel.blocks import BlockServer
@@ -63,9 +64,6 @@ class StrangerFilter(Protocol):
 
     async def is_visible_to(self, host: str) -> bool:
         """Tell whether any stranger at an address is answered. The address is "" if it is unknown."""
-
-    async def believes(self, claim: m.Hello) -> bool:
-        """Tell whether a caller that is too old to prove itself first may learn who answers."""
 
     async def access_of(self, peer: PeerAuthenticated, passes: Sequence[bytes]) -> Access | None:
         """Return what an authenticated caller gets, or None if it is refused."""
@@ -682,9 +680,9 @@ class _Clients:
 
 
 async def _check_claim(gate: StrangerFilter | None, hello: m.Hello) -> None:
-    if gate and hello.greatest_version < ANONYMOUS_VERSION and not await gate.believes(hello):
-        # That program shows the reason, and has no advice of its own.
-        raise ChannelError(CloseCode.BLOCKED, f"{HIDDEN_REASON}; if you are one of them, upgrade pkn")
+    """Refuse a caller that cannot prove itself first, before this machine's hello would name its user."""
+    if gate and hello.greatest_version < ANONYMOUS_VERSION:
+        raise ChannelError(CloseCode.NO_COMMON_VERSION, explain_refusal(hello.agent) or HIDDEN_REASON)
 
 
 async def _refuse_onion(onion: bytes) -> socket.socket:

@@ -342,7 +342,6 @@ def _encode_watch(watch: SavedWatch) -> bytes:
         "until": filters.dated_until,
         "sections": watch.sections or None,
         "only_texts": filters.only_texts or None,
-        # A release that lacks these two keeps the setting without running the search.
         "conditions": [str(condition) for condition in filters.conditions] or None,
         "words": watch.words,
     }

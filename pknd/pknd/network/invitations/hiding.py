@@ -1,7 +1,6 @@
 """Whom this machine answers and calls where it is not visible (SPEC, Discovery, Where it is not visible)."""
 
 import asyncio
-import sqlite3
 from collections.abc import Sequence
 from hmac import compare_digest
 
@@ -11,7 +10,6 @@ from pkn_protocol.invitations.proof import PROOF_BYTES
 from pkn_protocol.reach.hashes import lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
-from pknd.base.version import can_prove_first
 from pknd.network.channel.connection import Access
 from pknd.network.invitations.admission import InvitationHost
 from pknd.network.invitations.joining import Joiner
@@ -24,8 +22,6 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.social.invitations import saved_invitations
-from pknd.storage.store.social.peers import get_peer
-from pknd.storage.store.social.people import author_of
 
 _REPEAT_JOIN_WINDOW_MS = 10 * 60_000
 """How long after an admission a guest who missed the answer can ask again."""
@@ -64,16 +60,6 @@ class StrangerGate:
         """Tell whether a peer may stay connected without an invitation of the user."""
         is_inviter = any(attempt.content.is_by(peer.author) for attempt in self.joiner.open_attempts())
         return self.is_known(peer.author) or is_inviter
-
-    async def believes(self, claim: m.Hello) -> bool:
-        """Tell whether a caller who cannot prove itself first names a known person's device that cannot."""
-
-        def is_such_a_device(db: sqlite3.Connection) -> bool:
-            row = get_peer(db, claim.device)
-            owner = author_of(db, claim.device) or (row and row.author)
-            return owner == claim.author and not (row and can_prove_first(row.version))
-
-        return self.is_known(claim.author) and await self.env.store.read(is_such_a_device)
 
     async def access_of(self, peer: PeerAuthenticated, passes: Sequence[bytes]) -> Access | None:
         if self.is_welcome(peer):

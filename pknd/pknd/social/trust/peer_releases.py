@@ -47,7 +47,7 @@ class DueUpgrades:
     def warn_unheard(self, view: PeopleView, people: Iterable[AuthorId], event: str) -> tuple[str, ...]:
         """Return a warning if some of these people, or the user's other computers, cannot be told of `event`.
 
-        It says "may", since a mailbox or a computer with 0.14.0 can still carry the news.
+        It says "may", since a mailbox can still carry the news.
         """
         demand = self.demand(view, {view.me, *people} - view.blocked)
         return (f"{demand}, and may not hear of {event} until then",) if demand else ()

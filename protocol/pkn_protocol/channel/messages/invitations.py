@@ -88,7 +88,7 @@ class Host(Message):
     address: str = wire(_NAME, default="")
     """The server's address as the asker has dialled it, if that is on the internet."""
     link_minutes: int = wire(integer(1, 2**20), default=0)
-    """The lifetime of a new link into `circle`. A server that counts no uses ignores it."""
+    """The lifetime of a new link into `circle`."""
     uses: int = wire(integer(1, 2**16), default=0)
 
 

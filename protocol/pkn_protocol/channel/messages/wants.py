@@ -56,7 +56,7 @@ class Want(Message):
     teams_only: tuple[bytes, ...] | None = wire(_HASHES, key="e", default=None)
     """The hashes of the authors who are wanted only for their work in teams. Each message repeats them.
 
-    None means that the sender cannot compare an author in that way.
+    pknd sends the field even if it is empty, since 0.15.0 wants no blocked colleague until it has seen it.
     """
 
 

@@ -130,19 +130,3 @@ def show_preferred_duplicates(db: sqlite3.Connection) -> None:
         db.execute("REPLACE INTO feed_twin VALUES (?2, ?1)", pair)
         db.execute("DELETE FROM news WHERE about = ?", pair[1:])
         db.execute("UPDATE feed_entry SET item = ?1, record = ?1 WHERE item = ?2", pair)
-
-
-def has_unshared_feeds(db: sqlite3.Connection, me: bytes, device: bytes) -> bool:
-    """Tell whether a device has written entries of a feed that is unknown here."""
-    rows = db.execute(
-        "SELECT feed_url FROM record WHERE kind = 'bookmark' AND author = ? AND signer = ?"
-        " AND expires NOT NULL AND audience = 'private'"
-        " AND item NOT IN (SELECT item FROM feed_entry UNION SELECT twin FROM feed_twin)",
-        (me, device),
-    )
-    settings = dict(db.execute("SELECT key, block FROM own_setting WHERE key GLOB 'feed/*'"))
-    shares_feed_settings = any(decode_stored(block).by == device for block in settings.values())
-    return any(
-        f"feed/{digest_of(url).hex()}" not in settings if url else not shares_feed_settings
-        for (url,) in set(rows)
-    )

@@ -14,7 +14,7 @@ from pkn_protocol.text.sketch import Sketch
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.storage.store.index.doubted_authors import is_doubted
 from pknd.storage.store.records.items.hidden_comments import hidden_records
-from pknd.storage.store.records.lookup import decode_stored, stored_versions
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.settings import OWNER
 
 _MAX_INDEXED_CHARS = 256 * 1024
@@ -51,17 +51,6 @@ def plain_text(page: SavedPage) -> str:
 def web_page_text(db: sqlite3.Connection, record: Record) -> str | None:
     """Read a saved web page without its markup."""
     return None if (page := saved_page(db, record)) is None else plain_text(page)
-
-
-def count_missing_pages(db: sqlite3.Connection, me: bytes, device: bytes) -> int:
-    """Count the bookmarks whose web page `device` has saved, but this device does not have."""
-    rows = db.execute(
-        "SELECT block FROM record WHERE head AND item IN (SELECT item FROM record"
-        " WHERE kind = 'bookmark' AND author = ? AND signer = ? AND has_page_sketch)",
-        (me, device),
-    )
-    heads = (decode_stored(block) for (block,) in rows.fetchall())
-    return len({head.item_id for head in heads if has_page(head) and saved_page(db, head) is None})
 
 
 def web_page_stems(db: sqlite3.Connection, record: Record) -> Sketch | None:
