@@ -231,7 +231,7 @@ class FollowedFolderService:
                 and_more_text = f" and {len(held_back) - 1} more" if len(held_back) > 1 else ""
                 text = f"a followed folder holds back {held_back[0].path}{and_more_text} until you say yes"
                 if NoticeCode.GUESS.matches(held_back[0].note):
-                    text += f": {held_back[0].note}"
+                    text += f": {held_back[0].note!s}"  # The alert has a step of its own.
                 alerts.append(AlertKind.FOLDER_KEPT_BACK.fault(text))
             if gone := await self._list_gone(path, Fate.ASKED):
                 names = summarise_names([source.path.name for source in gone], 3)

@@ -8,6 +8,7 @@ from functools import partial
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.readers import RestoreRequest
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import FailedFile, GoneFile
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.places import Placement
@@ -88,7 +89,8 @@ class Pruner:
         await self.set_fate(trashed, Fate.SETTLED)
         failed = [
             FailedFile(
-                format_path(source.path), f"its item stays: {reasons.get(cid_text(source.item), problem)}"
+                format_path(source.path),
+                joined("its item stays", reasons.get(cid_text(source.item), problem), ": "),
             )
             for source in staying
         ]

@@ -24,7 +24,7 @@ from pkn_protocol.control.feeds import (
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest, PruneRequest, ShareKeptRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.status import SettingSource
-from pkn_protocol.control.steps import NoticeCode
+from pkn_protocol.control.steps import NoticeCode, joined
 from pkn_protocol.control.work import ImportRequest, Progress
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -343,7 +343,7 @@ async def _prune_folder(context: WebContext, fields: _Fields) -> dict[str, objec
     items = tuple(form_field(fields, "items").split())
     request = PruneRequest(form_field(fields, "path"), items, keep=bool(form_field(fields, "keep")))
     if failed := (await await_summary(context.import_export.folders.prune(request))).failed:
-        raise DomainError(ErrorCode.CONFLICT, f"{failed[0].path}: {failed[0].error}")
+        raise DomainError(ErrorCode.CONFLICT, joined(failed[0].path, failed[0].error, ": "))
     return {}
 
 

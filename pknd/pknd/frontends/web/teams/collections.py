@@ -16,6 +16,7 @@ from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest, UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.steps import joined
 from pkn_protocol.records.paths import TOP, trail, typed_path
 from pknd.base.errors import DomainError
 from pknd.frontends.web.common.trees import TreeView, expand_destination, resolve_typed_folder
@@ -296,7 +297,7 @@ async def _read_destination(
 
 def unmoved_warnings(unmoved: Sequence[UnmovedItem]) -> list[str]:
     warnings = [
-        f"“{unmoved_item.title}” stays where it was: {unmoved_item.reason}"
+        joined(f"“{unmoved_item.title}” stays where it was", unmoved_item.reason, ": ")
         for unmoved_item in unmoved[:_MAX_UNMOVED_ITEM_WARNINGS]
     ]
     return (
