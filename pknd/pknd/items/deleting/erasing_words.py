@@ -12,8 +12,6 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Payload, Record, Share, Tagging
-from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.places import Placement, read_placement
 from pkn_protocol.records.recognised import is_recognised_part, read_part
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import document_of, is_text
@@ -47,7 +45,7 @@ from pknd.storage.store.contents.reading import read_payload, read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.records.items.states import current_version, state_of, state_records_of
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, decode_stored
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.store import Store
 
 _MAX_LISTED_NAMES = 20
@@ -100,24 +98,6 @@ def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
     """List the ids of all items of a circle, including trashed items and those moved to another audience."""
     query = "SELECT item FROM item_state WHERE circle = ?"
     return [item for (item,) in db.execute(query, (circle,))]
-
-
-def warn_of_folder_names(db: sqlite3.Connection, circle: str, words: WordMatcher) -> list[str]:
-    """Warn about folders whose present or former name or title contains the words.
-
-    An erasure of words does not remove them from folder names and titles.
-    """
-    query = f"SELECT block FROM record WHERE audience = ? AND understood AND kind IN (?, {ITEM_KIND_LIST})"  # noqa: S608
-    folders = set()
-    for (block,) in db.execute(query, (circle, PLACE)):
-        record = decode_stored(block)
-        placement = Placement(path=body_of(record).path) if record.is_item else read_placement(record)
-        if words.matches_any(placement.path, placement.folder, placement.title):
-            folders.add(words.erase_from(placement.path or placement.folder or ""))
-    return [
-        f"the folder {folder!r} has or had the words in its name or title; members keep them after a renaming"
-        for folder in sorted(folders)[:_MAX_LISTED_NAMES]
-    ]
 
 
 def plan_word_erasure(

@@ -36,6 +36,7 @@ from pknd.items.deleting.retract import (
     Retractor,
 )
 from pknd.items.deleting.word_search import WordSearch
+from pknd.items.editing.filing import place_items, save_folder_settings
 from pknd.items.publishing.preconditions import WriteConflict, retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.write_checks import TransactionStep
@@ -110,7 +111,7 @@ class DeletionService:
             if isinstance(event, RetractSummary)
         ]
         search = plan.search
-        erased = search.private_texts if search else []
+        erased = [*search.private_texts, *search.folders] if search else []
         for target in reversed(plan.erasures):
             losses = await self._store.read(partial(count_losses, records=target.plan.dropped))
             erased.append(self._describe_target(target, target.plan, losses, None))
@@ -128,7 +129,10 @@ class DeletionService:
         await self._delete_annexes(plan)
         files = _outcomes_by_id(plan.annexes)
         search = plan.search
-        erased = await self._clean_private_texts(search) if search else []
+        erased = list[RetractedItem]()
+        if search:
+            erased += await self._clean_private_texts(search)
+            erased += await self._clean_folders(search)
         # The originals of moved items are last in the list. They are deleted first, since a second call would
         # not find them.
         for number, target in enumerate(reversed(plan.erasures)):
@@ -169,6 +173,17 @@ class DeletionService:
             await self._store.write(search.clean_drafts)
             await self._publisher.commit_plan(search.plan_private_parts)
         return cleaned
+
+    async def _clean_folders(self, search: WordSearch) -> list[RetractedItem]:
+        """Rename and retitle folders, before an item's new version repeats its folder's name.
+
+        The second search reports any folder that keeps the words.
+        """
+        changes = search.folder_changes
+        await save_folder_settings(self._store, self._publisher, changes.folders)
+        async for _ in place_items(self._store, self._publisher, changes.items):
+            pass
+        return search.folders
 
     async def erase(
         self, plan: Erasure, *, erases_others: bool = False, moved: bool = False

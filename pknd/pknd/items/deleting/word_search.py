@@ -18,12 +18,12 @@ from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.text.gaps import GAP
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.items.deleting.erasing_folders import FolderErasure, warn_of_folder_names
 from pknd.items.deleting.erasing_words import (
     WordSearchResult,
     circle_items,
     plan_word_erasure,
     search_texts,
-    warn_of_folder_names,
 )
 from pknd.items.deleting.plans import DeletionOutcome, Erasure
 from pknd.items.deleting.private_parts import plan_private_erasure, read_private_parts
@@ -31,6 +31,7 @@ from pknd.items.deleting.recent_words import RecentlyErasedWords
 from pknd.items.deleting.rescued_history import circles_of_histories
 from pknd.items.deleting.typed_text import list_draft_texts
 from pknd.items.deleting.words import WordMatcher
+from pknd.items.editing.filing import FolderChanges
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.social.circles.control.work_report import count_waiting_changes
 from pknd.social.trust.audiences import audience_label, find_circle
@@ -103,6 +104,9 @@ class WordSearch:
         self._drafts = dict[str, RetractedItem]()
         self._private_parts = dict[Cid, RetractedItem]()
         self._circle_by_history = dict[Cid, str]()
+        self.folders = list[RetractedItem]()
+        """The folders that are to be renamed or retitled, as `folder_changes` plans it."""
+        self.folder_changes = FolderChanges()
 
     async def run(self) -> AsyncIterator[Progress]:
         store = self._store
@@ -123,9 +127,7 @@ class WordSearch:
         await store.read(self._search_drafts)
         await store.read(self._search_legacy_drafts)
         for circle in self._searched_circles:
-            self._problems += await store.read(
-                partial(warn_of_folder_names, circle=circle, words=self._words)
-            )
+            await store.read(partial(self._search_folders, circle=circle))
         await store.read(self._warn_of_waiting_changes)
 
     def replan(self, db: sqlite3.Connection, item: Cid) -> Erasure | None:
@@ -200,6 +202,17 @@ class WordSearch:
             if finding.problem is not None and circle in self._target_circles:
                 self._problems.append(f"{title!r} (pkn:{ref}): {finding.problem}")
 
+    def _search_folders(self, db: sqlite3.Connection, circle: str) -> None:
+        erasure = FolderErasure(db, circle, self._words)
+        paths = set[str]()
+        for path, finding in erasure.search().items():
+            title = f"{self._words.erase_from(path[1:])} (folder)"
+            if self._decide_erasure("", title, circle, finding, can_erase=True):
+                paths.add(path)
+                self.folders.append(self._describe_cleaning("", title, circle, finding, "for all members"))
+        erasure.plan(self.folder_changes, paths)
+        self._problems += warn_of_folder_names(db, circle, self._words)
+
     def _warn_of_waiting_changes(self, db: sqlite3.Connection) -> None:
         waiting = sum(count_waiting_changes(db, self._view, circle) for circle in self._target_circles)
         if waiting:
@@ -236,13 +249,18 @@ class WordSearch:
         """Describe the erasure in a text that only the user has. Return None if it is not to be cleaned."""
         if not self._decide_erasure(ref, title, circle, finding, can_erase=True):
             return None
+        return self._describe_cleaning(ref, title, circle, finding, "on your computers only")
+
+    def _describe_cleaning(
+        self, ref: str, title: str, circle: str, finding: WordSearchResult, extent: str
+    ) -> RetractedItem:
         return RetractedItem(
             ref,
             title,
             audience_label(self._view, circle),
             0,
             act=DeletionOutcome.CLEANED.value,
-            notes=(f"gets {GAP} in place of the words, on your computers only",),
+            notes=(f"gets {GAP} in place of the words, {extent}",),
             hits=self._hits_for_display(finding.hits),
         )
 

@@ -180,7 +180,7 @@ async def test_dropping_old_versions_takes_their_pictures_along(tmp_path: Path) 
 
 
 @pytest.mark.slow
-async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp_path: Path) -> None:
+async def test_words_in_a_file_name_go_and_a_folders_old_title_is_named(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         files = {"qqsesame.svg": PICTURE, "door.md": "# Door\n\n![](qqsesame.svg)\n", "it/vpn.md": "# VPN\n"}
         files["it/key.md"] = "# Key qqsesame\n"
@@ -193,7 +193,7 @@ async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp
         await settle()
 
         done = await run(ann, words="qqsesame", circle=CIRCLE)
-        assert "the folder '/it' has or had the words" in done.warnings[0]
+        assert "keep the old name or title of the folder '/it'" in done.warnings[0]
         assert [one.name for one in (await seen(ben.daemon, "Door")).linked] == ["[erased].svg"]
         assert await listed(ben, attachments=False) == ["Door", "Key [erased]", "VPN"]
         names = ben.daemon.storage.env.store.read_blocking(
