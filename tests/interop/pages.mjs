@@ -69,9 +69,7 @@ function stateOf (records, { admin, circle }) {
 
   const position = greatest([...heads.map(one => positionOf(one.id)), ...places.filter(one => one.path && counts(one))])
   const maySet = one => one.audience === circle ? !one.trash || counts(one) : one.author === owner && (!one.trash || hasBatch(one))
-  const setting = greatest(places.filter(one => one.trash !== undefined && maySet(one)))
-  const trash = setting?.trash || []
-  const hidden = trash.length > 0 && setting.restorable === true && ![circle, 'private'].includes(setting.audience)
+  const trash = greatest(places.filter(one => one.trash !== undefined && maySet(one)))?.trash || []
   return {
     owner,
     level,
@@ -79,8 +77,7 @@ function stateOf (records, { admin, circle }) {
     heads: heads.map(one => one.id),
     path: position?.path ?? null,
     rank: position?.rank ?? null,
-    hidden,
-    trashed: isEnded || hidden || heads.every(one => trash.map(String).includes(one.id))
+    trashed: isEnded || heads.every(one => trash.map(String).includes(one.id))
   }
 }
 

@@ -92,7 +92,13 @@ def test_a_vector_holds_in_either_order_of_arrival(case):
     for blocks in (case["blocks"], case["blocks"][::-1]):
         records = [decode_record(bytes.fromhex(block)) for block in blocks]
         question, referral = (
-            side(item, *records, dropped=named["dropped"], has_ended=item.id in named["ended"])
+            side(
+                item,
+                *records,
+                dropped=named["dropped"],
+                retracted=named["retracted"],
+                has_ended=item.id in named["ended"],
+            )
             for item in (QUESTION, REFERRAL)
         )
         facts = CarriedQuestion(

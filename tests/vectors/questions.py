@@ -172,8 +172,25 @@ def _cases() -> list[dict[str, object]]:
             [retract(reported)],
             referral_state="solved",
         ),
+        *(
+            _case(
+                f"a {how} solution solves nothing",
+                [BEGUN, later],
+                "open",
+                [later],
+                [],
+                referral_state="open",
+                **{how: [direct]},
+            )
+            for how in ("retracted", "dropped")
+        ),
         _case(
-            "a deleted solution solves nothing", [BEGUN, later], "open", [later], [], referral_state="open"
+            "a missing solution still solves",
+            [BEGUN, later],
+            "solved",
+            [later],
+            [["status", SOLVED]],
+            referral_state="open",
         ),
         _case(
             "closed comes last, and ends no referral",

@@ -170,9 +170,7 @@ class _BundleWriter:
                 self._write_record(grant.id, grant.block)
         retractions = db.execute(
             "SELECT outside.id, outside.block, outside.scope FROM record AS opened JOIN record AS outside"
-            " ON outside.inner = opened.rowid WHERE opened.kind IN ('retraction', 'place')"
-            " AND (opened.kind = 'retraction' OR opened.sets_trash) AND opened.author = ?"
-            " AND NOT opened.past",
+            " ON outside.inner = opened.rowid WHERE opened.kind = 'retraction' AND opened.author = ?",
             (self._env.keys.author,),
         )
         for cid, block, scope in retractions:

@@ -81,6 +81,8 @@ class Side:
     has_ended: bool = False
     """True if the item was retracted, erased or moved. An item that is only missing has not ended."""
     is_trashed: bool = False
+    retracted: frozenset[Cid] = frozenset()
+    """The ids of the answers that were marked as the solution, and are known to be retracted."""
 
     @property
     def audience(self) -> str | None:

@@ -62,7 +62,7 @@ def question_status_of(side: Side, people: KnownPeople) -> QuestionStatus:
     status_reports = reported_statuses(side)
     if closing_marks(side) or CLOSED in status_reports:
         return QuestionStatus.CLOSED
-    if solution_of(side) or SOLVED in status_reports:
+    if solution_of(side) or _is_solution_missing(side) or SOLVED in status_reports:
         return QuestionStatus.SOLVED
     return QuestionStatus.ANSWERED if answers_on(side, people) else QuestionStatus.OPEN
 
@@ -104,6 +104,15 @@ def solution_choice_of(side: Side) -> SolutionChoice | None:
 def solution_of(side: Side) -> Post | None:
     choice = solution_choice_of(side)
     return choice.answer if choice and choice.is_valid else None
+
+
+def _is_solution_missing(side: Side) -> bool:
+    """Tell whether the chosen answer is absent without being deleted, as after a block of its writer."""
+    choice = solution_choice_of(side)
+    if choice is None or choice.answer is not None or len(choice.mark.comment.base) != 1:
+        return False
+    ids = {choice.mark.comment.about, *choice.mark.comment.base}
+    return ids.isdisjoint((*side.posts, *side.dropped, *side.retracted))
 
 
 def effective_time_of(side: Side, post: Post) -> int:

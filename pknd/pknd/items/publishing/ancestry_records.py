@@ -31,6 +31,7 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.items.states import owner_of, state_of
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.sync import ancestry_records, past
@@ -87,6 +88,9 @@ class AncestryWriter:
         decisions = {cid: body.about for cid, body in bodies.items() if body.text in DECISION_TEXTS.values()}
         past_ids = ids | past.past_among(db, list(decisions.values()))
         ids.update(cid for cid, suggestion in decisions.items() if suggestion in past_ids)
+        # Replies name a comment's first wording.
+        first_ids = [first_version_id(comment.record) for comment in comments if comment.record.id in ids]
+        ids |= past.past_among(db, first_ids)
         if ids:
             own_versions = (old for old in past.present_versions(db, item) if old.author == self._me)
             if own_version := next(own_versions, None):

@@ -27,6 +27,7 @@ from pknd.search.matching.reading.exact_matches import ExactPattern, code_patter
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, comments_with_any, matching_comments
 from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.discussion.broken_threads import replies_without_thread
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.rows import select_in
@@ -236,9 +237,12 @@ def _read_comment_rows(
 
 
 def load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Query) -> StoredRecord | None:
-    """Load a comment. Return None if it lacks a phrase of the query or has an excluded phrase."""
+    """Load a comment. Return None if it is not shown, lacks a phrase of the query or has an excluded one."""
     stored = get_by_rowid(db, scored.rowid)
     if stored is None:
+        return None
+    may_be_reply = getattr(stored.record.body, "about", None) not in (None, stored.record.item)
+    if may_be_reply and stored.rowid in replies_without_thread(db, stored.record.item_id):
         return None
     text = searched_text(stored.record)
     matches = has_phrases(text, query.phrases) and not has_any_phrase(text, query.excluded_phrases)

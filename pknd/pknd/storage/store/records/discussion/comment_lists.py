@@ -1,11 +1,13 @@
 """Paged lists and counts of an item's comments and backlinks. Only the requested page is decoded."""
 
+import json
 import sqlite3
 from collections.abc import Iterator
 
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import Cid, short_id
 from pkn_protocol.records.model import Record
+from pknd.storage.store.records.discussion.broken_threads import replies_without_thread
 from pknd.storage.store.records.items.audience_changes import earlier_items
 from pknd.storage.store.records.items.links import LINKS_TO_ITEM
 from pknd.storage.store.records.items.version_list import VersionIds
@@ -15,6 +17,7 @@ from pknd.storage.store.records.visibility import by_known_sql, no_hidden_commen
 _IS_VISIBLE_COMMENT_SQL = (
     "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"  # noqa: S608
     f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {no_hidden_comment_sql()}"
+    " AND record.rowid NOT IN (SELECT value FROM json_each(:without_thread))"
 )
 _FROM_SHOWN_COMMENTS_SQL = (
     "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
@@ -67,7 +70,12 @@ class CommentList:
 
     def __init__(self, db: sqlite3.Connection, item: Cid, *, now: int) -> None:
         self._db = db
-        self._parameters = {"item": item, "now": now, "latest": now + MAX_AHEAD_MS}
+        self._parameters = {
+            "item": item,
+            "now": now,
+            "latest": now + MAX_AHEAD_MS,
+            "without_thread": json.dumps(list(replies_without_thread(db, item))),
+        }
 
     def count(self) -> int:
         return self._count("1")

@@ -47,6 +47,8 @@ def read_side(db: sqlite3.Connection, item: Cid, extra_comments: Iterable[Record
         for block, received_at in db.execute(_SELECT_COMMENTS, (item, state.owner))
     ]
     comments = {record.id: record for record in (*extra_comments, *(record for record, _ in rows))}
+    marks = (record.body for record in comments.values() if isinstance(record.body, Comment))
+    solution_ids = {cid for mark in marks if mark.mark == SOLVED for cid in (mark.about, *mark.base)}
     return Side(
         item,
         current_item_version.record if current_item_version else None,
@@ -56,6 +58,7 @@ def read_side(db: sqlite3.Connection, item: Cid, extra_comments: Iterable[Record
         frozenset(dropped_versions(db, item)),
         has_ended=has_ended(db, item),
         is_trashed=state.is_trashed,
+        retracted=frozenset(cid for cid in solution_ids.difference(comments) if is_retracted(db, cid)),
     )
 
 
@@ -204,11 +207,7 @@ def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) 
 
 def is_deleted(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item was retracted or erased, and so its readers have lost its comments."""
-    return (
-        is_retracted(db, item)
-        or (state := state_of(db, item)).is_hidden_from_readers
-        or state.ended is not None
-    )
+    return is_retracted(db, item) or (state := state_of(db, item)).is_withdrawn or state.ended is not None
 
 
 def has_ended(db: sqlite3.Connection, item: Cid, version: Cid | None = None) -> bool:

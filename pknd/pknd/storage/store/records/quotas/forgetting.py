@@ -9,6 +9,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.items.own_trash import IS_WITHDRAWAL
 from pknd.storage.store.records.sync.marks import outdate_marks
 from pknd.storage.store.records.visibility import in_circle_sql, no_hidden_lead_sql
 from pknd.storage.store.settings import COMMENTED_AT, LOST_BY_BLOCK, OWNER_SQL
@@ -29,18 +30,31 @@ _SELECT_COMMENTED = (
     " CROSS JOIN record AS version ON version.id = comment.subject"
     f" WHERE comment.author = ? AND comment.kind = 'comment' AND +version.author = {OWNER_SQL} GROUP BY 1"
 )
+_SELECT_PAST_COMMENTS = (
+    "SELECT rowid FROM record AS outer WHERE author = ? AND wire AND past AND EXISTS (SELECT 1"  # noqa: S608
+    " FROM record AS comment WHERE comment.rowid = coalesce(outer.inner, outer.rowid)"
+    " AND +kind = 'comment' AND (shown OR NOT understood)"
+    " AND (EXISTS (SELECT 1 FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
+    f"  WHERE old = comment.id AND +is_bridge AND +author = {OWNER_SQL})"
+    f" OR EXISTS (SELECT 1 FROM record WHERE item = comment.item AND {IS_WITHDRAWAL})))"
+)
+"""Query for a person's comments that the user has made past. Nobody would send them again."""
 
 
 def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Delete a blocked person's records, except those that a team needs. Return their number."""
+    """Delete a blocked person's records, and return their number.
+
+    Those stay that a team needs, or that would not return after an unblock.
+    """
     if db.execute("SELECT 1 FROM epoch WHERE author = ?", (author,)).fetchone():
         LOST_BY_BLOCK.of(author).put(db, b"")
     # A comment shows that its writer has the version, and a block must hide no such fact.
     for version, time in db.execute(_SELECT_COMMENTED, (author,)).fetchall():
         COMMENTED_AT.of(author, version).put(db, time)
-    team_rows = _rows_needed_by_teams(db, author)
+    kept_rows = _rows_needed_by_teams(db, author)
+    kept_rows.update(row for (row,) in db.execute(_SELECT_PAST_COMMENTS, (author,)))
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
-    removal = remove_records(db, [row for (row,) in rows.fetchall() if row not in team_rows])
+    removal = remove_records(db, [row for (row,) in rows.fetchall() if row not in kept_rows])
     deleted_count = removal.records + trim_blocked(db, author)
     # Their keys are gone, so a mark would say that they had never trusted the user.
     outdate_marks(db, author)
@@ -106,7 +120,7 @@ def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: b
     rows = db.execute(
         "SELECT rowid FROM record WHERE author = ? AND wire AND (scope <> x''"  # noqa: S608
         f" OR item IN (SELECT item FROM supplied) OR {no_hidden_lead_sql()}"
-        " OR (is_deletion AND NOT is_bridge AND NOT ?))",
+        " OR (kind = 'retraction' AND NOT ?))",
         (author, with_retractions),
     )
     if not (kept_rows := {row for (row,) in rows}):
