@@ -246,6 +246,7 @@ def test_a_watch_that_0_3_kept_unread_works_after_the_upgrade(tmp_path: Path) ->
             wait_for("the watch at the old laptop", lambda: bool(old_laptop.asked_of_disk(kept)))
         finally:
             old_laptop.run("down")
-        with running(laptop := Node("Laptop", tmp_path)):
-            wait_for("the watch", lambda: bool(laptop.pkn("watch", "list")["watched"]))
-            assert desk.pkn("watch", "list")["watched"]
+    with running(upgraded_desk := Node("Bruno", tmp_path), laptop := Node("Laptop", tmp_path)):
+        laptop.connect(upgraded_desk)
+        wait_for("the watch", lambda: bool(laptop.pkn("watch", "list")["watched"]))
+        assert upgraded_desk.pkn("watch", "list")["watched"]
