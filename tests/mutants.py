@@ -52,7 +52,7 @@ RULES_ON_READERS = {
     "search/peers/responder.py": ("_may_read",),
     "items/publishing/stated_circles.py": (),
     "items/publishing/guessed_lines.py": ("list_unagreed",),
-    "items/publishing/attachments.py": ("_narrow_audience",),
+    "items/publishing/attachments.py": ("narrow_audience",),
     "items/contents/saved_files.py": ("widest_copy_audience",),
     "items/sources/planning.py": ("decide", "desired_audience"),
     "importing/limits.py": (),

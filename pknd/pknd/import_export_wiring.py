@@ -16,6 +16,7 @@ from pknd.followed_folders.readers.service import FolderReaders
 from pknd.followed_folders.service import FollowedFolderService
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.importing.import_files import Importer
+from pknd.importing.pruning import Pruner
 from pknd.importing.round_trip.backup_notes import BackupNotes
 from pknd.importing.uploaded import UploadFolders
 from pknd.items.contents.verifier import Verifier
@@ -71,7 +72,9 @@ class ImportExportServices:
     def _create_imports(self, network: NetworkServices, items: ItemServices) -> None:
         """Create the services that import files, followed folders, bundles and uploads."""
         env = self._env
-        importer = Importer(env, items.publisher, self._config, items.own_trash)
+        importer = Importer(
+            env, items.publisher, self._config, Pruner(env, items.publisher, items.trasher, items.restorer)
+        )
         self._importer = importer
         self.backup_notes = BackupNotes(env.home, items.service.publish)
         self.folders: FollowedFolderService = FollowedFolderService(env, importer, self._config)

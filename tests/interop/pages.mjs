@@ -69,7 +69,9 @@ function stateOf (records, { admin, circle }) {
 
   const position = greatest([...heads.map(one => positionOf(one.id)), ...places.filter(one => one.path && counts(one))])
   const maySet = one => one.audience === circle ? !one.trash || counts(one) : one.author === owner && (!one.trash || hasBatch(one))
-  const trash = greatest(places.filter(one => one.trash !== undefined && maySet(one)))?.trash || []
+  const setting = greatest(places.filter(one => one.trash !== undefined && maySet(one)))
+  const trash = setting?.trash || []
+  const hidden = trash.length > 0 && setting.restorable === true && ![circle, 'private'].includes(setting.audience)
   return {
     owner,
     level,
@@ -77,7 +79,8 @@ function stateOf (records, { admin, circle }) {
     heads: heads.map(one => one.id),
     path: position?.path ?? null,
     rank: position?.rank ?? null,
-    trashed: isEnded || heads.every(one => trash.map(String).includes(one.id))
+    hidden,
+    trashed: isEnded || hidden || heads.every(one => trash.map(String).includes(one.id))
   }
 }
 

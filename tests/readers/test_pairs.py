@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.reader_sets import ReaderSet
 from pknd.base.errors import DomainError
-from pknd.items.publishing.attachments import _narrow_audience
+from pknd.items.publishing.attachments import narrow_audience
 from pknd.social.trust.audiences import (
     check_widening,
     choose_audience,
@@ -210,8 +210,8 @@ def test_a_shared_file_is_narrowed_to_its_last_note_but_never_gains_readers_by_i
         public     private  Ben      Dora       Ben+Carla  Ben+Eve    staff      board      trusted    public
     """  # noqa: E501
     view = people()
-    assert wrong_cells(table, lambda file, note: _narrow_audience(file, [note], view)) == []
+    assert wrong_cells(table, lambda file, note: narrow_audience(file, [note], view)) == []
 
 
 def test_a_file_that_two_teams_see_keeps_its_readers():
-    assert _narrow_audience("public", [AUDIENCES["staff"], AUDIENCES["board"]], people()) == "public"
+    assert narrow_audience("public", [AUDIENCES["staff"], AUDIENCES["board"]], people()) == "public"

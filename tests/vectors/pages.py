@@ -71,6 +71,7 @@ class _Story:
             "path": "/",
             "rank": None,
             "trashed": False,
+            "hidden": False,
             "level": 0,
             "late": [ids[number] for number in answers.pop("missed", ())],
             "ended": None,
@@ -205,7 +206,15 @@ def _own_trash() -> list[dict[str, Any]]:
     def trashed(person: int, batch: bytes = bytes(8)) -> _Story:
         return _Story("page", "trusted").edit(BEN, "mine\n", 0).trash(person, 1, batch=batch, below=0)
 
+    def hidden() -> _Story:
+        return _Story("page", "trusted").edit(BEN, "mine\n", 0).trash(BEN, 1, batch=bytes(8), restorable=True)
+
     return [
+        hidden().case("the own trash hides a shared item", 1, trashed=True, hidden=True),
+        hidden().edit(BEN, "late\n", 1).case("no edit ends the hiding", 3, trashed=True, hidden=True),
+        hidden().edit(BEN, "late\n", 1).trash(BEN).case("a late edit counts after the restore", 3),
+        hidden().trash(CLEO).case("only the owner ends the hiding", 1, trashed=True, hidden=True),
+        _edited().trash(BEN, 1, batch=bytes(8), restorable=True).case("no circle hides", 1, trashed=True),
         trashed(BEN).case("an owner's trash outside circles", 1, trashed=True),
         trashed(BEN, bytes(7)).case("outside circles the trash needs a batch", 1),
         trashed(ANNA).case("outside circles only the owner trashes", 1),

@@ -170,7 +170,9 @@ class _BundleWriter:
                 self._write_record(grant.id, grant.block)
         retractions = db.execute(
             "SELECT outside.id, outside.block, outside.scope FROM record AS opened JOIN record AS outside"
-            " ON outside.inner = opened.rowid WHERE opened.kind = 'retraction' AND opened.author = ?",
+            " ON outside.inner = opened.rowid WHERE opened.kind IN ('retraction', 'place')"
+            " AND (opened.kind = 'retraction' OR opened.sets_trash) AND opened.author = ?"
+            " AND NOT opened.past",
             (self._env.keys.author,),
         )
         for cid, block, scope in retractions:

@@ -343,7 +343,7 @@ class FileScanner:
     def _check_return(self, db: sqlite3.Connection, scanned: ScannedFile) -> AtMost | None:
         """Keep an item from the readers that its folder has lost while the item was in the trash."""
         source = scanned.source
-        if source is None or not source.gone or not state_of(db, source.item).is_withdrawn:
+        if source is None or not source.gone or not state_of(db, source.item).is_hidden_from_readers:
             return None
         for choice in filter(None, map(self._scan.find_choice, (source.path, scanned.file.path))):
             is_wider = widens_audience(choice.audience, scanned.old_audience or PRIVATE, self._scan.people)

@@ -33,7 +33,6 @@ from pknd.importing.stages.read import ReadFiles, find_files, read_documents, re
 from pknd.importing.stages.report import preview, report
 from pknd.items.publishing.consent import current_consent
 from pknd.items.publishing.publisher import Publisher
-from pknd.items.trash import OwnTrash
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_sets import ensure_set_stored
@@ -56,8 +55,8 @@ class _Planned(NamedTuple):
 class Importer:
     """Service that imports files, folders and other programs' exports as items."""
 
-    def __init__(self, env: Environment, publisher: Publisher, config: ConfigFile, trash: OwnTrash) -> None:
-        self.pruner = Pruner(env, publisher, trash)
+    def __init__(self, env: Environment, publisher: Publisher, config: ConfigFile, pruner: Pruner) -> None:
+        self.pruner = pruner
         self._env = env
         self._publisher = publisher
         self._config = config

@@ -20,7 +20,8 @@ from pknd.importing.folder_choices import FolderChoices
 from pknd.items.publishing.attachments import AttachmentPlan
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.sources.planning import FilePlan
-from pknd.items.trash import OwnTrash
+from pknd.items.trash.adding import Trasher
+from pknd.items.trash.restoring import Restorer
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
@@ -51,10 +52,11 @@ def describe_gone(db: sqlite3.Connection, sources: Iterable[Source]) -> tuple[Go
 class Pruner:
     """Service that carries out the fates of items whose files are gone. Hold the importer's `write_lock`."""
 
-    def __init__(self, env: Environment, publisher: Publisher, trash: OwnTrash) -> None:
+    def __init__(self, env: Environment, publisher: Publisher, trasher: Trasher, restorer: Restorer) -> None:
         self._env = env
         self._publisher = publisher
-        self._trash = trash
+        self._trasher = trasher
+        self._restorer = restorer
 
     async def set_fate(self, sources: Iterable[Source], fate: Fate) -> None:
         changing = [source for source in sources if source.fate is not fate]
@@ -78,7 +80,7 @@ class Pruner:
         reasons = {}
         problem = ""
         try:
-            async for step in self._trash.trash_items(placements, self._spare_attachment):
+            async for step in self._trasher.trash_items(placements, self._spare_attachment):
                 if isinstance(step, UnmovedItem):
                     reasons[step.id] = step.reason
         except DomainError as error:
@@ -120,6 +122,6 @@ class Pruner:
             # A note's copy is to link to the copies of its pictures.
             states.sort(key=lambda state: state.kind != "file")
             request = RestoreRequest(private=is_private, confirmed=True)
-            async for step in self._trash.restore_folder([state.item for state in states], request):
+            async for step in self._restorer.restore_many([state.item for state in states], request):
                 if isinstance(step, UnmovedItem):
                     log.event("trash.not_restored", LogLevel.WARNING, item=step.id)

@@ -5,7 +5,6 @@ import sqlite3
 from pkn_protocol.control.news import DeletedFile
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import format_path
-from pknd.storage.store.records.items.own_trash import waits_for_file
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.gone_files import gone_since
 from pknd.storage.store.sources.source_files import Fate
@@ -19,5 +18,5 @@ def deleted_files(db: sqlite3.Connection, *, after: int) -> tuple[DeletedFile, .
             format_path(source.path), cid_text(source.item), source.gone, bool(state.circle), state.is_trashed
         )
         for source, state in sorted(states, key=lambda pair: pair[1].kind == "file")
-        if (waits_for_file(db, state) if state.is_trashed else source.fate is Fate.ASKED)
+        if (state.waits_for_file if state.is_trashed else source.fate is Fate.ASKED)
     )

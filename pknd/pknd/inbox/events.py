@@ -15,6 +15,7 @@ from pkn_protocol.control.news import (
     KEPT_AFTER_MOVE,
     KEPT_AFTER_WITHDRAWAL,
     LATE,
+    MISSED_TRASH,
     MOVED,
     MOVED_AWAY,
     OWN_LATE,
@@ -32,12 +33,13 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import ENDED_MOVED, ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
+from pknd.items.reading.trash_days import missed_edits
 from pknd.items.versions.item_text import load_full_history, load_versions
 from pknd.storage.store.news.arrivals import QueuedArrival
 from pknd.storage.store.records.deleting.drops import drops_of
 from pknd.storage.store.records.deleting.rescued_copies import rescued_copy_of
 from pknd.storage.store.records.items.audience_changes import replacement_or_trashed
-from pknd.storage.store.records.items.earlier_trash import is_trashed_before_joining
+from pknd.storage.store.records.items.hidden_trash import is_hidden_trash
 from pknd.storage.store.records.items.late_versions import is_concealed, is_late
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import version_number
@@ -76,10 +78,16 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
         return NewsEvent(LATE, record.author)
     if not record.is_item and record.id != state.trash.id:
         return None
+    if state.is_hidden_from_readers:
+        own_edits = [edit for edit in missed_edits(db, state) if edit.author == me]
+        is_news = bool(own_edits) and (not record.is_item or record in own_edits)
+        return NewsEvent(MISSED_TRASH, state.trash.author or record.author) if is_news else None
     if state.trash.heads and not state.is_trashed and (revival := _detect_revival(db, record, state, me)):
         return revival
-    if record.is_item or record.author == me or is_trashed_before_joining(db, state.item):
+    if record.is_item or record.author == me or is_hidden_trash(db, state.item):
         return None
+    if state.circle is None and not state.trash.heads:
+        return None  # Its readers were not told that it had gone.
     return NewsEvent(TRASHED if state.trash.heads else RESTORED, record.author)
 
 

@@ -14,6 +14,7 @@ from pkn_protocol.control.looking import SearchNews
 from pkn_protocol.control.news import (
     LATE,
     MAX_WATCHES,
+    MISSED_TRASH,
     WATCH_NAME_CHARS,
     News,
     NewsLine,
@@ -591,6 +592,8 @@ def _build_line(
             db, files, view, [version for version in heads if mentions_user(version, view.me)]
         )
     summary = summary_of(db, stored, view, holders)
+    if event == MISSED_TRASH:
+        summary = replace(summary, excerpt="", tags=())  # The title is enough to name the edit.
     if entry.piece.remark and not (event or state.heads):
         # The item's own id would lead on to its new copy, which lacks the comment.
         summary = replace(summary, item=summary.id)

@@ -24,6 +24,7 @@ from pknd.storage.store.news.watched import (
     watched_rows,
 )
 from pknd.storage.store.records.items.audience_changes import replacement_or_trashed, successor_items
+from pknd.storage.store.records.items.hidden_trash import IS_IN_OTHERS_TRASH
 from pknd.storage.store.records.items.places import folder_key
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import version_number
@@ -193,7 +194,8 @@ def has_items(db: sqlite3.Connection, folder: WatchTarget, *, also_trashed: bool
     values = (tree, key, key[:-1] + "0")
     if db.execute(query + "live", values).fetchone():
         return True
-    return also_trashed and db.execute(query + "trashed NOT NULL", values).fetchone() is not None
+    query += f"trashed NOT NULL AND NOT {IS_IN_OTHERS_TRASH}"
+    return also_trashed and db.execute(query, values).fetchone() is not None
 
 
 def _previous_version_number(db: sqlite3.Connection, version: StoredRecord) -> int:

@@ -33,6 +33,7 @@ from pknd.storage.store.news.watched import (
 from pknd.storage.store.records.folders.folder_settings import split_path
 from pknd.storage.store.records.folders.trees import TreeReader
 from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.hidden_trash import is_hidden_trash
 from pknd.storage.store.records.items.places import path_of_folder_key
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter
@@ -259,7 +260,8 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
     target = row.target
     if target.item is not None:
         state = state_of(db, current_item_id(db, target.item))
-        if not state.heads or state.ended or (state.circle is not None and state.circle not in view.circles):
+        is_gone = not state.heads or state.ended or is_hidden_trash(db, state.item)
+        if is_gone or (state.circle is not None and state.circle not in view.circles):
             return None
         circle = state.circle and audience_label(view, state.circle)
         title = state.text_merge.title

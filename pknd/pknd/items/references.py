@@ -27,7 +27,7 @@ from pknd.storage.store.records.items.audience_changes import (
     replacement_in_range,
     replacement_or_trashed,
 )
-from pknd.storage.store.records.items.earlier_trash import is_trashed_before_joining
+from pknd.storage.store.records.items.hidden_trash import is_hidden_trash
 from pknd.storage.store.records.items.item_names import items_with_stem, items_with_title, nearest_names
 from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.states import current_version, state_of
@@ -106,8 +106,8 @@ def _find_visible(db: sqlite3.Connection, ref: str, private_items: PrivateItems)
             stored = _find_by_id(db, without_address(ref), follow=True)
     is_visible = stored and stored.record.is_item and visible_rows(db, [stored.rowid], private_items)
     # The history of a restored item still names its former readers, but is the user's alone.
-    is_withdrawn = stored and state_of(db, stored.record.item_id).is_withdrawn
-    if stored and is_visible and not (is_withdrawn or is_in_trash(db, stored)):
+    is_history = stored and state_of(db, stored.record.item_id).is_hidden_from_readers
+    if stored and is_visible and not (is_history or is_in_trash(db, stored)):
         return stored
     return _find_by_title(db, ref, private_items=private_items)
 
@@ -283,9 +283,11 @@ def describe_title_match(
 
 def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredRecord:
     stored = _find_any_by_id(db, ref, follow=follow)
-    if is_trashed_before_joining(db, stored.record.item_id):
-        raise DomainError(ErrorCode.NO_SUCH_ITEM, "it was deleted before you joined its team", "ask an admin")
-    return stored
+    if not is_hidden_trash(db, stored.record.item_id):
+        return stored
+    if name_in(stored.record.audience or "") is None:
+        raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted by its author")
+    raise DomainError(ErrorCode.NO_SUCH_ITEM, "it was deleted before you joined its team", "ask an admin")
 
 
 def _find_any_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredRecord:
@@ -450,7 +452,7 @@ def _resolve_item_id(db: sqlite3.Connection, version: StoredRecord) -> StoredRec
 
 def _describe_id_match(db: sqlite3.Connection, cid: Cid) -> Candidate:
     stored = get_record(db, cid)
-    if stored is None or is_trashed_before_joining(db, stored.record.item_id):
+    if stored is None or is_hidden_trash(db, stored.record.item_id):
         return Candidate(cid_text(cid), "")
     title = getattr(stored.record.body, "title", stored.record.kind)
     return Candidate(cid_text(cid), str(title))

@@ -76,7 +76,7 @@ from pknd.items.links.link_cache import LinkCache
 from pknd.items.links.mentions import Mentions, has_mentions
 from pknd.items.links.service import LinkService
 from pknd.items.links.warnings import file_warnings
-from pknd.items.publishing.attachments import is_note_name, trashed_attachments
+from pknd.items.publishing.attachments import is_note_name
 from pknd.items.publishing.consent import current_consent, publishing_consent
 from pknd.items.publishing.drafts import content_warnings, warn_of_unshown
 from pknd.items.publishing.inputs import is_mail
@@ -85,6 +85,7 @@ from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import draft_next_version
+from pknd.items.publishing.trashed_parts import parts_to_restore
 from pknd.items.publishing.typed_folders import checked_folder, checked_optional_folder
 from pknd.items.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.items.publishing.write_checks import UnsignedRecord
@@ -437,11 +438,10 @@ class Items:
                 check_not_ended(state)
                 if state.circle is None and state.owner != view.me:
                     raise DomainError(ErrorCode.NOT_YOURS, "only its author can restore it")
-                if state.is_withdrawn:
+                if state.is_hidden_from_readers:
                     next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
                     raise DomainError(ErrorCode.WIDENS, "its readers would get it again", next_step)
-                files = trashed_attachments(db, [state.item] if state.is_in_own_trash else [])
-                states = (state, *(file for file in files if not file.is_withdrawn))
+                states = (state, *parts_to_restore(db, state).same)
                 return (
                     target,
                     final_request,

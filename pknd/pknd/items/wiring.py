@@ -47,7 +47,9 @@ from pknd.items.sign_offs.service import SignOffService
 from pknd.items.sources.originals import OriginalCopier
 from pknd.items.tagging import Tagger
 from pknd.items.templates import Templates
-from pknd.items.trash import OwnTrash
+from pknd.items.trash.adding import Trasher
+from pknd.items.trash.expiry import TrashExpiry
+from pknd.items.trash.restoring import Restorer
 from pknd.network.reach.holders import reach_device
 from pknd.network.wiring import NetworkServices
 from pknd.social.people.identity import Identity
@@ -166,13 +168,11 @@ class ItemServices:
         """Create the services that give items other readers, or find items shared by mistake."""
         env = self._env
         self.audience_changer = AudienceChanger(env, self.publisher, self.service, self.service.deleting)
-        self.own_trash = OwnTrash(
-            env,
-            self._people,
-            self.service,
-            self.collections.folders,
-            self.audience_changer,
-            lambda: bool(self._network.clocks.agreeing_devices()),
+        folders = self.collections.folders
+        self.trasher = Trasher(env, self.service, folders)
+        self.restorer = Restorer(env, self._people, self.service, folders, self.audience_changer)
+        self._trash_expiry = TrashExpiry(
+            env, self.service, self.restorer, lambda: bool(self._network.clocks.agreeing_devices())
         )
         self.repeated_audience_changes = RepeatedAudienceChanges(env, self.audience_changer)
         self.trusted_notes = TrustedNotes(env, self._people, self.audience_changer)
@@ -253,7 +253,7 @@ class ItemServices:
                 retry_topics=(Topic.STATES,),
             ),
             "trash": Repair(
-                self.own_trash,
+                self._trash_expiry,
                 (Topic.OWN_TRASH,),
                 waits_for=peers_and_own_computers,  # a restoration, or the deletion of a file's note
                 check_seconds=600,

@@ -33,8 +33,8 @@ from pknd.social.trust.view import PeopleView
 from pknd.social.wiring import SocialServices
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.items.own_trash import is_of_withdrawn_item
 from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.sync.past import is_taken_from_readers
 from pknd.storage.store.settings import OFFERED_TEAM
 from pknd.storage.store.social.invitations import mark_team_of_two, saved_invitations
 from pknd.storage.store.social.teams import known_circle
@@ -195,7 +195,7 @@ class Introductions:
                 continue
             has_expired = links[0].content.expires <= self._env.now()
             offer = get_record(db, Cid(note))
-            if has_expired or offer is None or is_of_withdrawn_item(db, offer.record):
+            if has_expired or offer is None or is_taken_from_readers(db, offer.record):
                 ended[team] = [links[0].number]
         return ended
 

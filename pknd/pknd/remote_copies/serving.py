@@ -52,7 +52,7 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
     copy = copy_of(db, item)
     main_version = current.record if current and current.head else redirect_notice_of(db, item)
     records = []
-    if main_version and not state_of(db, item).is_withdrawn:
+    if main_version and not state_of(db, item).is_hidden_from_readers:
         if not _may_serve(main_version, copy, authors) or past_among(db, [main_version.id]):
             return []
         records.append(main_version)

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.deletions import is_deletion
 from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
@@ -400,11 +401,9 @@ def _supplied_non_neighbour_records(
 
 
 def _reports_retraction(records: Sequence[Record], item: Cid) -> bool:
-    """Tell whether a reply has an item's retraction in place of a version."""
+    """Tell whether a reply has an item's deletion in place of a version."""
     records_of_item = [record for record in records if record.item_id == item]
-    has_retraction = any(record.kind == "retraction" for record in records_of_item)
-    has_version = any(record.is_item for record in records_of_item)
-    return has_retraction and not has_version
+    return any(map(is_deletion, records_of_item)) and not any(record.is_item for record in records_of_item)
 
 
 def _records_to_erase(

@@ -22,7 +22,7 @@ from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_ma
 from pknd.storage.store.records.admission.ingest import IngestOutcome, IngestStatus, ingest
 from pknd.storage.store.records.admission.rejections import DEVICE_REMOVED
 from pknd.storage.store.records.admission.removed_devices import removed_at
-from pknd.storage.store.records.items.own_trash import is_of_withdrawn_item
+from pknd.storage.store.records.sync.past import is_taken_from_readers
 
 
 class RecordRefused(DomainError):
@@ -122,5 +122,5 @@ class OwnRecords:
         if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
             problem = f"the store refused your {sealed.cited_record.kind}: {outcome.reason or outcome.status}"
             raise RecordRefused(ErrorCode.CONFLICT, problem, "check this computer's clock")
-        if not is_of_withdrawn_item(self._db, sealed.cited_record):
+        if not is_taken_from_readers(self._db, sealed.cited_record):
             self.to_announce.append(sealed.record)

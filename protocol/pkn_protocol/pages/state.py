@@ -3,6 +3,7 @@
 The module `rules` computes the state.
 """
 
+from enum import IntEnum
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -11,6 +12,8 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import MergePlan
 
 PAGE = "page"
+TRASH_DAYS = 30
+"""Time for which the owner's own trash keeps an item."""
 
 
 class Position(NamedTuple):
@@ -25,6 +28,22 @@ class Position(NamedTuple):
     rank: str | None = None
 
 
+class Trash(IntEnum):
+    """The trash that holds an item, which says who still reads it and how it returns.
+
+    The values are stored. All but `TEAM` are the owner's own trash, which expires.
+    """
+
+    TEAM = 0
+    """Its readers can still open it. A folder that release 0.14.0 trashed outside teams is here too."""
+    PRIVATE = 1
+    """It had no readers."""
+    HIDDEN = 2
+    """Its readers keep it unseen, and it returns as the same item."""
+    WITHDRAWN = 3
+    """Its readers have deleted it and refuse its id, so it returns as a copy."""
+
+
 class TrashSetting(NamedTuple):
     """A record's decision to trash or restore an item. The greatest (time, id) wins."""
 
@@ -33,10 +52,11 @@ class TrashSetting(NamedTuple):
     author: AuthorId | None = None
     heads: tuple[Cid, ...] = ()
     """The item's newest versions as the author saw them when trashing it. Empty for a restore."""
-    is_own: bool = False
-    """Whether this is the owner's own trash, which nobody else reads, and which expires."""
+    kind: Trash = Trash.TEAM
     is_along: bool = False
     """Whether the item is there only as a part of another one, as an attachment is."""
+    is_fileless: bool = False
+    """Whether the item is there because its file is gone."""
 
 
 class TextMerge(NamedTuple):
@@ -128,21 +148,32 @@ class ItemState(NamedTuple):
     def is_trashed(self) -> bool:
         """Whether the item is in the trash.
 
-        Any edit that the trashing person had not seen restores the item, even a concurrent edit.
+        An edit that the trashing person had not seen restores it, unless its readers have lost sight of it.
         """
-        return bool(self.heads) and (self.ended is not None or set(self.heads) <= set(self.trash.heads))
+        stays = self.ended is not None or self.is_hidden_from_readers
+        return bool(self.heads) and (stays or set(self.heads) <= set(self.trash.heads))
 
     @property
     def is_in_own_trash(self) -> bool:
-        return self.trash.is_own and self.is_trashed
+        """Whether the item is in its owner's own trash."""
+        return self.trash.kind is not Trash.TEAM and self.is_trashed
+
+    @property
+    def is_hidden_from_readers(self) -> bool:
+        """Whether the owner has taken the item from its readers, who neither show it nor pass it on.
+
+        An item without heads is then the earlier one of a moved or restored item, and holds its history.
+        """
+        return self.trash.kind in (Trash.HIDDEN, Trash.WITHDRAWN)
 
     @property
     def is_withdrawn(self) -> bool:
-        """Whether the item's readers have deleted it for good, and only its owner's devices keep it.
+        return self.trash.kind is Trash.WITHDRAWN
 
-        It is in her trash, or it holds the history of the copy that has come back from there.
-        """
-        return self.trash.is_own and self.audience != "private"
+    @property
+    def waits_for_file(self) -> bool:
+        """Whether the item is in a trash because its file is gone. It returns with the file."""
+        return self.trash.is_fileless and self.is_trashed and not self.ended
 
     @property
     def main_head(self) -> Cid | None:

@@ -11,6 +11,7 @@ from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import MAX_FOLDER_DEPTH
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 
 KIND = "place"
@@ -66,6 +67,14 @@ def read_placement(record: Record) -> Placement:
         record.extra.get("fileless") is True,
         fields.added("renamed", read_path, limits.PATH_BYTES),
     )
+
+
+def hides_item(record: Record) -> bool:
+    """Tell whether a record puts a shared item into its writer's own trash, if she is its owner."""
+    if record.kind != KIND or record.audience == "private" or name_in(record.audience or "") is not None:
+        return False
+    placement = read_placement(record)
+    return bool(record.item and placement.trash and placement.batch and placement.is_restorable)
 
 
 def placement_fields(placement: Placement) -> dict[str, Value]:

@@ -22,6 +22,8 @@ class OwnRecord(NamedTuple):
     time: int
     expires: int | None
     is_standing: bool
+    restored: int = 0
+    """The serial at which its item last left the trash. Comparisons before that may have left it out."""
 
 
 @value_class
@@ -38,7 +40,7 @@ class Mark:
 
     def covers(self, record: OwnRecord) -> bool:
         """Tell whether the peer had a record."""
-        was_compared = record.serial <= self.serial and record.scope in self.scopes
+        was_compared = max(record.serial, record.restored) <= self.serial and record.scope in self.scopes
         was_current = counts_at(record.time, record.expires, self.instant)
         was_wanted = record.is_standing or self.floor is None or (record.time, record.id) >= self.floor
         return was_compared and was_current and was_wanted and record.id not in self.refused

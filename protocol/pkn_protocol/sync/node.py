@@ -156,6 +156,10 @@ class SyncNode:
         self._shared.claims.forget(authors)
         return self._run_on_all_sessions(now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
+    def past_returned(self, now: int) -> list[Effect]:
+        """React to records that have left the past, as those of a restored item do."""
+        return self._run_on_all_sessions(now, Session.end_if_past_was_refused)
+
     def dropped(self, conn: ConnectionId, now: int) -> list[Effect]:
         """Schedule a comparison, since the caller skipped a droppable message."""
         return self._run_on_connection(conn, now, lambda session: session.compare(now, wait=PASSED_OVER_MS))

@@ -1,4 +1,4 @@
-"""Outside teams, a deleted item leaves its readers at once, and waits in its owner's trash for 30 days."""
+"""Outside teams, readers lose sight of a deleted item at once. It waits in its owner's trash for 30 days."""
 
 import re
 from itertools import product
@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.items.deleting.retract import Retractor
 from pknd.network.expiry import CLOCK_TRIAL_MS
+from pknd.storage.store.records.items.own_trash import own_trash
 from pknd.storage.store.settings import TRASH_CLOCK_TRIAL
 from tests.support.assistant import assistant
 from tests.support.authoring import lose_text
@@ -62,6 +63,12 @@ def kinds_held(person):
     return {kind for (kind,) in rows}
 
 
+def is_hidden_from(reader):
+    """Tell whether a reader can open none of the versions on her disk."""
+    versions = reader.asked_of_disk("SELECT id FROM record WHERE kind IN ('note', 'page', 'file')")
+    return all(reader.run("show", f"{cid_text(cid)}").returncode for (cid,) in versions)
+
+
 def note_with_picture(person, folder, audience, name="oven"):
     write(folder, {f"{name}.md": f"# {name.title()}\n\nHeat the marzipan.\n\n![](dial.jpg)\n"})
     if not (folder / "dial.jpg").exists():
@@ -75,6 +82,14 @@ def picture_of(person, item):
     return person.pkn("show", picture["id"])
 
 
+def withdraw(person):
+    """Take all that is in a person's trash from its readers for good, as release 0.15.0 did at once."""
+    items = person.inside.daemon.items
+    Background.current().run(
+        items.service.retracting.withdraw(person.inside.env.store.read_blocking(own_trash))
+    )
+
+
 def pass_days(days, *people):
     for person in people:
         person.inside.offset += days * DAY
@@ -82,7 +97,7 @@ def pass_days(days, *people):
 
 
 @pytest.mark.parametrize("audience", ["trusted", "public", "Bea"])
-def test_readers_lose_it_and_get_only_the_present_back(anna, bea, tmp_path, audience):
+def test_readers_lose_it_and_a_later_one_gets_only_the_present(anna, bea, tmp_path, audience):
     item = anna.publish("# Oven\n\nBea is a zebrafish.\n", "--to", audience)
     anna.pkn("edit", item, "-", text=NOTE)
     anna.pkn("comment", item, "Mind the walrus.")
@@ -99,9 +114,8 @@ def test_readers_lose_it_and_get_only_the_present_back(anna, bea, tmp_path, audi
     with running(carl := InsideNode("Carl", tmp_path)):
         link(anna, carl)
         settle()
-        for reader in bea, carl:
-            assert kinds_held(reader) <= {"retraction"}
-            assert not reader.titles("marzipan")
+        assert kinds_held(carl) <= {"place", "drop"}
+        assert not bea.titles("marzipan") + carl.titles("marzipan")
     for words in ("edit", item, "--title", "Stove"), ("comment", item, "Hello"), ("retract", item, "--yes"):
         assert "in the trash" in anna.run(*words).stderr
 
@@ -113,15 +127,14 @@ def test_readers_lose_it_and_get_only_the_present_back(anna, bea, tmp_path, audi
     for person in anna, bea:
         shown = person.pkn("show", item)
         assert (shown["text"], shown["folder"], shown["trashed"]) == (NOTE, "/kitchen", None)
-    assert "walrus" in anna.run("show", item).stdout and "zebrafish" in anna.run("show", f"{item}@1").stdout
-    assert len(anna.pkn("history", item)["before_trash"]) == 2
-    assert anna.run("history", item).stdout.count("before deletion") == 2
-    assert bea.pkn("history", item)["before_trash"] == [] and "comment" not in kinds_held(bea)
+        assert "walrus" in person.run("show", item).stdout and shown["item"] == item
+    assert "zebrafish" in anna.run("show", f"{item}@1").stdout
+    with running(carl):
+        carl.connect(anna)
+        settle()
+        assert bool(carl.titles("marzipan")) == (audience != "Bea") and not carl.files_with(b"zebrafish")
 
-    # The old reference means the restored item, and its erasure takes the history along.
     anna.pkn("retract", item, "--yes")
-    restore(anna, item)
-    assert len(anna.pkn("history", item)["before_trash"]) == 3
     anna.pkn("erase", item, "--yes")
     settle()
     assert kinds_held(anna) == kinds_held(bea) == {"retraction"}
@@ -140,11 +153,8 @@ def test_a_friends_edit_and_comment_go_and_come_back_with_it(anna, bea):
     assert bea.run("show", item).returncode and "Oven" not in bea.titles("marzipan")
     restored = restore(anna, item)
     settle()
-    assert [comment["text"] for comment in anna.pkn("show", item)["comments_before_trash"]] == [
-        "Mind the walrus."
-    ]
     for person in anna, bea:
-        assert "nutmeg" in person.pkn("show", item)["text"]
+        assert "nutmeg" in person.pkn("show", item)["text"] and "walrus" in person.run("show", item).stdout
         assert set(person.pkn("show", linking)["targets"].values()) == {restored}
 
 
@@ -154,7 +164,7 @@ def test_a_renamed_folder_tells_the_former_readers_nothing(anna, bea):
     anna.pkn("retract", item, "--yes")
     anna.pkn("move", "kitchen/", "galley")
     settle()
-    assert kinds_held(bea) == {"retraction"}
+    assert not bea.files_with(b"galley")
     assert anna.pkn("show", restore(anna, item))["folder"] == "/galley"
 
 
@@ -183,7 +193,7 @@ def test_the_earlier_copies_of_a_moved_item_leave_their_readers_too(anna, bea):
     settle()
     anna.pkn("retract", "Oven", "--yes")
     settle()
-    assert (trash(anna), kinds_held(bea)) == (["Oven"], {"retraction"})
+    assert trash(anna) == ["Oven"] and is_hidden_from(bea)
     restore(anna, item, "--private")
     settle()
     assert anna.pkn("show", item)["audience"] == "private" and kinds_held(bea) == {"retraction"}
@@ -200,20 +210,21 @@ def test_a_picture_leaves_the_readers_with_the_last_note_and_stays_for_the_trash
     assert picture_of(bea, second)["trashed"] is None
     anna.pkn(verb, second, "--yes")
     settle()
-    assert kinds_held(bea) == {"retraction"} and not anna.titles("dial") and "dial.jpg" not in trash(anna)
+    assert is_hidden_from(bea) and not anna.titles("dial") and "dial.jpg" not in trash(anna)
     assert "dial.jpg" in anna.run("trash", "restore", first).stderr
     restore(anna, first)
     settle()
     bea.pkn("get", picture_of(bea, first)["item"], "-o", str(tmp_path / "got.jpg"))
     anna.pkn("erase", first, "--yes")
     settle()
-    assert kinds_held(bea) == {"retraction"}
+    assert is_hidden_from(bea)
     if verb == "retract":
         restore(anna, second)
         settle()
         assert picture_of(bea, second)["name"] == "dial.jpg"
         anna.pkn("erase", second, "--yes")
-    assert kinds_held(anna) == {"retraction"}
+    settle()
+    assert kinds_held(anna) == kinds_held(bea) == {"retraction"}
 
 
 def test_a_file_that_is_too_large_to_copy_comes_back(anna, bea, tmp_path, monkeypatch):
@@ -221,6 +232,7 @@ def test_a_file_that_is_too_large_to_copy_comes_back(anna, bea, tmp_path, monkey
     file = write(tmp_path / "notes", {"dial.jpg": photo("JPEG")}) / "dial.jpg"
     item = anna.pkn("publish", str(file), "--to", "trusted")["item"]
     anna.pkn("retract", item, "--yes")
+    withdraw(anna)
     restore(anna, item)
     settle()
     bea.pkn("get", item, "-o", str(tmp_path / "got.jpg"))
@@ -314,7 +326,7 @@ def test_her_other_computer_has_the_trash_and_may_restore_offline(anna, bea, tmp
         bea.connect(laptop)
         settle()
         assert (trash(laptop), listed(laptop)) == (["Stove"], [])
-        assert kinds_held(bea) <= {"retraction"}
+        assert is_hidden_from(bea)
     # The silent laptop may have restored it.
     pass_days(40, anna, bea)
     assert trash(anna) == ["Stove"]
@@ -331,7 +343,7 @@ def test_her_other_computer_has_the_trash_and_may_restore_offline(anna, bea, tmp
             assert picture_of(computer, item)["have_payload"]
 
 
-def test_an_edit_that_missed_the_deletion_is_kept_and_reaches_nobody(anna, bea, tmp_path):
+def test_her_edit_that_missed_the_deletion_reaches_nobody_and_does_not_expire(anna, bea, tmp_path):
     item = anna.publish(NOTE, "--to", "trusted")
     laptop = second_computer(anna, tmp_path / "laptop")
     with awake(laptop):
@@ -347,8 +359,12 @@ def test_an_edit_that_missed_the_deletion_is_kept_and_reaches_nobody(anna, bea, 
         settle(30)
         bea.start().connect(laptop)
         settle()
-        assert trash(anna) == trash(laptop) == ["Oven"] and kinds_held(bea) == {"retraction"}
-        assert [hit["audience"] for hit in laptop.query("nutmeg")] == ["private"]
+        assert trash(anna) == trash(laptop) == ["Oven"] and not bea.files_with(b"nutmeg")
+        for computer in anna, laptop:
+            assert "Your edit missed that" in " ".join(computer.run("news").stdout.split())
+        pass_days(31, anna, laptop, bea)
+        settle(CHECK_SECONDS)
+        assert trash(anna) == ["Oven"] and kinds_held(bea) <= {"retraction"}
     assert "nutmeg" in anna.pkn("show", restore(anna, item))["text"]
 
 
@@ -510,7 +526,7 @@ def test_a_version_from_before_the_deletion_does_not_mean_the_restored_item(anna
     item = anna.publish(NOTE, "--to", "trusted")
     anna.pkn("edit", item, "--title", "Stove")
     anna.pkn("retract", item, "--yes")
-    restore(anna, item)
+    restore(anna, item, "--private")
     lines = anna.run("history", item).stdout.splitlines()
     refs = [line.split()[0] for line in lines if "before deletion" in line]
     assert len(refs) == 2
@@ -536,7 +552,7 @@ def test_what_was_retracted_by_import_or_path_is_erased_the_same_way(anna, tmp_p
     assert kinds_held(anna) == {"retraction"}
 
 
-def test_a_page_comes_back_without_a_friends_text_that_never_arrived(anna, bea):
+def test_a_copy_comes_back_without_a_friends_text_that_never_arrived(anna, bea):
     item = anna.publish(NOTE, "--to", "public", "--kind", "page")
     settle()
     version = bea.pkn("edit", item, "-", text=NOTE + "\nAdd nutmeg.\n")["id"]
@@ -545,7 +561,7 @@ def test_a_page_comes_back_without_a_friends_text_that_never_arrived(anna, bea):
     Background.current().run(lose_text(anna.inside.daemon, version))
     assert not anna.pkn("show", item)["have_payload"]
     anna.pkn("retract", item, "--yes")
-    assert anna.pkn("show", restore(anna, item))["text"] == NOTE
+    assert anna.pkn("show", restore(anna, item, "--private"))["text"] == NOTE
 
 
 @pytest.mark.parametrize("audience", ["private", "trusted"])

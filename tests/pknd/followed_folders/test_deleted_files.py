@@ -67,7 +67,9 @@ async def test_an_item_goes_into_the_trash_and_returns_with_its_file(tmp_path: P
         (notes / "own").rename(notes / ".trash/own")
         assert await readers(garden) == {"Elm": "trusted", "view.png": "trusted"}
         assert "Rant" not in titles(ben)
-        assert ann.env.store.read_blocking(own_trash) == [], "nothing is due to expire"
+        assert all(state.waits_for_file for state in ann.env.store.read_blocking(own_trash)), (
+            "nothing is due to expire"
+        )
         (notes / ".trash/own").rename(notes / "own")
         assert await readers(garden) == before
         assert "Rant" in titles(ben)
@@ -82,7 +84,7 @@ async def test_an_item_goes_into_the_trash_and_returns_with_its_file(tmp_path: P
         elm = (await garden.items())["Elm"].item
         (notes / "elm.md").unlink()
         await garden.rests()
-        await ann.daemon.items.own_trash.restore(elm, RestoreRequest(confirmed=True))
+        await ann.daemon.items.restorer.restore(elm, RestoreRequest(confirmed=True))
         assert (await readers(garden))["Elm"] == "trusted"
 
 
@@ -482,7 +484,7 @@ async def test_an_item_that_was_trashed_before_the_upgrade_gets_its_file_back(tm
         await ann.daemon.items.service.retract(oak.item, trash=True)
         rows = TRASHED_SOURCES.of(parse_cid(oak.item))
         await ann.env.store.write(lambda db: rows.put(db, [row[:7] for row in rows.get(db) or ()]))
-        await ann.daemon.items.own_trash.restore(oak.item, RestoreRequest(confirmed=True))
+        await ann.daemon.items.restorer.restore(oak.item, RestoreRequest(confirmed=True))
         await imported(ann, write(notes, {"oak.md": note("Oak", "It grows.")}))
         assert await Garden(ann, notes).versions("Oak") == 2
 

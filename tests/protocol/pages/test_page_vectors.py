@@ -75,6 +75,7 @@ def test_records_give_their_state(vector: dict[str, Any]) -> None:
         "path": state.path,
         "rank": state.position.rank,
         "trashed": state.is_trashed,
+        "hidden": state.is_hidden_from_readers,
         "level": state.level,
         "late": list(map(cid_text, state.late_versions)),
         "ended": state.ended,

@@ -265,7 +265,7 @@ def _bind_item_routes(router: Router, services: Services) -> None:
     router.bind_untyped(pages.MERGE, merge, shielded=True)
     bind(comments.DECLINE, services.items.editing.decline)
     bind(readers.CHANGE_READERS, services.items.audience_changer.change)
-    bind(readers.RESTORE, services.items.own_trash.restore)
+    bind(readers.RESTORE, services.items.restorer.restore)
     bind(pages.CUT, lambda ref, request: with_undelivered(services.items.editing.cut(ref, request)))
     bind(
         shelf.FROM_TEMPLATE,

@@ -107,7 +107,7 @@ def _find_known_roots(
 def _has_user_retracted_between(db: sqlite3.Connection, me: AuthorId, after: int, until: int) -> bool:
     rows = db.execute(
         "SELECT 1 FROM record WHERE kind IN ('retraction', 'place') AND author = ? AND time BETWEEN ? AND ?"
-        " AND item IS NOT NULL AND (kind = 'retraction' OR (sets_trash AND audience = 'private'))",
+        " AND item IS NOT NULL AND (is_deletion OR (sets_trash AND audience = 'private'))",
         (me, after, until),
     )
     return rows.fetchone() is not None

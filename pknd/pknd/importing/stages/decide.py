@@ -41,7 +41,6 @@ from pknd.items.publishing.uploads import is_empty_file
 from pknd.items.sources.erased_words import ERASED_NOTICE
 from pknd.items.sources.planning import AudienceRules, FilePlan, plan_as_page, plan_file
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.records.items.own_trash import waits_for_file
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
@@ -313,7 +312,7 @@ class _Planner:
             plan = plan_as_page(db, plan)
         if scanned.file.path in self._matched.reassigned:
             plan = replace(plan, is_relocated=True)
-        if plan.source and plan.source.gone and waits_for_file(db, state_of(db, plan.source.item)):
+        if plan.source and plan.source.gone and state_of(db, plan.source.item).waits_for_file:
             plan = replace(plan, is_same=False, caution=_RETURNS_NOTICE)
         return plan
 

@@ -21,7 +21,6 @@ from pknd.importing.matching.moved_folders import match_moved_folders
 from pknd.importing.matching.renamed_choices import carry_over_choices
 from pknd.importing.scan import ImportScan
 from pknd.importing.stages.read import ReadFiles
-from pknd.storage.store.records.items.own_trash import waits_for_file
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.source_files import Source, source_at
 
@@ -114,7 +113,7 @@ def _list_later_paths(job: ImportJob, read: ReadFiles) -> list[Path]:
 
 def _skip_unrestored(db: sqlite3.Connection, scan: ImportScan) -> None:
     for number, scanned in list(scan.files.items()):
-        if scanned.source and scanned.source.gone and waits_for_file(db, state_of(db, scanned.source.item)):
+        if scanned.source and scanned.source.gone and state_of(db, scanned.source.item).waits_for_file:
             verdict = scan.verdict(number)
             if not (verdict.wait or verdict.skip):
                 problem = "its item could not leave the trash; restore it there"

@@ -92,7 +92,7 @@ class SharedByMistake:
                 continue
             item = stored.record.item_id
             state = state_of(db, item)
-            if state.is_withdrawn:
+            if state.is_hidden_from_readers:
                 continue
             title = body_of(stored.record).title
             if not (
@@ -144,7 +144,7 @@ class SharedByMistake:
         shared = [
             (state, folder)
             for state, folder in states
-            if state.heads and not (state.ended or state.is_withdrawn)
+            if state.heads and not (state.ended or state.is_hidden_from_readers)
         ]
         # A store may have thousands of mails, and `status` need not read those that were taken back again.
         self._mails = [(cid_text(state.item), folder) for state, folder in shared]
@@ -164,7 +164,7 @@ def _comment_alerts(db: sqlite3.Connection) -> Iterator[Alert]:
     named_items = set()
     for version in reversed(SHARED_HIDDEN_COMMENTS.get(db) or ()):
         stored = get_record(db, parse_cid(version))
-        if stored is None or state_of(db, stored.record.item_id).is_withdrawn:
+        if stored is None or state_of(db, stored.record.item_id).is_hidden_from_readers:
             continue
         if stored.record.item_id not in named_items:
             named_items.add(stored.record.item_id)

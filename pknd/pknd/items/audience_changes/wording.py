@@ -8,6 +8,7 @@ from pkn_protocol.amounts import count, pages_and_files, summarise_names
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.readers import ReadersChanged
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
@@ -180,6 +181,18 @@ def describe_restoration(
     yield from _describe_attachments(db, plan, people)
     if history_text := describe_history(db, [plan.item.id], now):
         yield f"{history_text} will come back for you alone"
+
+
+def describe_restored_readers(
+    people: PeopleView, state: ItemState, files: Sequence[ItemState]
+) -> Iterator[str]:
+    """Yield the sentences that say who will read a hidden item and its files again."""
+    audience = state.audience or PUBLIC
+    yield f'"{state.text_merge.title}" will be for {audience_with_members(people, audience)}'
+    if audience == PUBLIC:
+        yield _PUBLIC_WARNING
+    if files:
+        yield f"files that go along: {_format_list([f'"{file.text_merge.title}"' for file in files])}"
 
 
 def describe_folder_move(

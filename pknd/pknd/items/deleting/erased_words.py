@@ -105,9 +105,8 @@ class ErasedWorkFinder:
         ]
         item_ids = [self.item, *successor_items(db, self.item)]
         # What is in the user's trash is about to go too.
-        self._states = [
-            state for item in item_ids if (state := state_of(db, item)).heads and not state.is_withdrawn
-        ]
+        states = (state_of(db, item) for item in item_ids)
+        self._states = [state for state in states if state.heads and not state.is_hidden_from_readers]
         texts = [text for state in self._states if (text := current_text(db, files, state.item))]
         self._remaining_lines = {line for text in texts for line in _stripped_lines(text.text.split("\n"))}
         self._heads = {head.record.id: head.record for text in texts for head in text.versions}

@@ -299,7 +299,7 @@ def _find_target(db: sqlite3.Connection, ref: str, *, erases: bool) -> StoredRec
     # There may be no undo, so an old id means the old item, unless the trash has made it an old one.
     stored = find_record(db, ref, follow=False)
     state = state_of(db, stored.record.item_id)
-    if stored.record.is_item and state.is_withdrawn and not state.heads:
+    if stored.record.is_item and state.is_hidden_from_readers and not state.heads:
         low, high = id_range(split_version(without_address(ref))[0])
         if split_version(ref)[1] is not None or not low <= state.item <= high:
             raise DomainError(

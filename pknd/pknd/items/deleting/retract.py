@@ -21,10 +21,12 @@ from pkn_protocol.control.work import (
     RetractSummary,
 )
 from pkn_protocol.pages.rules import MOVED_FIELD
-from pkn_protocol.pages.state import ItemState
+from pkn_protocol.pages.state import TRASH_DAYS, ItemState, Trash
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.batches import BATCH_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pkn_protocol.records.limits import MAX_TRASHED_HEADS
 from pkn_protocol.records.model import ABOUT_KINDS, ENDED_MOVED, Comment, Item
 from pkn_protocol.records.places import Placement, placement_fields
 from pkn_protocol.records.referrals import forbidding_fields, original_of
@@ -39,10 +41,12 @@ from pknd.items.deleting.narrowing import AttachmentNarrower
 from pknd.items.deleting.plans import DeletionOutcome, has_other_authors, has_own_trash
 from pknd.items.deleting.rescued_history import history_drafts
 from pknd.items.editing.copies import draft_restoration
+from pknd.items.editing.filing import CLOCK_AHEAD_REASON
 from pknd.items.editing.placing import draft_placement
 from pknd.items.publishing.attachments import AttachmentPlan, plan_attachments
 from pknd.items.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.trashed_parts import trashed_parts
 from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.items.publishing.write_checks import TransactionStep, UnsignedRecord, retraction_draft
 from pknd.items.sources.carry_over import parse_stored_text
@@ -66,7 +70,7 @@ from pknd.storage.store.records.items.audience_changes import (
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
 from pknd.storage.store.room import lacks_room
-from pknd.storage.store.settings import UNNARROWED_FILE
+from pknd.storage.store.settings import OWNER, UNNARROWED_FILE
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.gone_files import gone_below, gone_from
 from pknd.storage.store.sources.imports import last_import
@@ -81,8 +85,6 @@ from pknd.storage.store.sources.source_files import (
 
 _BATCH_SIZE = 32
 """Number of items that one transaction retracts, with their attachments."""
-TRASH_DAYS = 30
-"""Time for which the user's own trash keeps an item."""
 FROM_TRASH_FIELD = "trashed"
 """The field of a retraction that erases an item from the user's own trash."""
 _ALONG = Placement(is_restorable=True, is_along=True)
@@ -204,7 +206,8 @@ class Retractor:
                 for attachment in attachments
                 if not remaining_items.isdisjoint(attachment.deleted_pages)
             ]
-            withdrawals = await self.draft_withdrawals(batch_attachments)
+            is_trashing = any(target.trash for target in batch)
+            withdrawals = await self.draft_withdrawals(batch_attachments, is_trashing=is_trashing)
             retracted_items += await self._retract_batch(batch, withdrawals, moved=request.moved)
             attachment_outcomes += [
                 withdrawals.kept.get(attachment.stored.record.id) or self._describe_attachment(attachment)
@@ -240,7 +243,7 @@ class Retractor:
                         yield _plan_retraction(db, notice)
                     elif (
                         notice.record.audience != PRIVATE
-                        and not state_of(db, notice.record.item_id).is_withdrawn
+                        and not state_of(db, notice.record.item_id).is_hidden_from_readers
                     ):
                         yield replace(_plan_retraction(db, notice), trash=_ALONG)
 
@@ -300,15 +303,20 @@ class Retractor:
         retractions = await self._draft_withdrawal(attachment, narrower)
         await self._publisher.commit([*narrower.records, *retractions], in_transaction=in_transaction)
 
-    async def draft_withdrawals(self, attachments: Sequence[AttachmentPlan]) -> Withdrawals:
-        """Draft the records that delete attachments, or replace them by copies for fewer readers."""
+    async def draft_withdrawals(
+        self, attachments: Sequence[AttachmentPlan], *, is_trashing: bool = False
+    ) -> Withdrawals:
+        """Draft the records that delete attachments, or replace them by copies for fewer readers.
+
+        `is_trashing` says that their notes go into the trash, and may need those readers again.
+        """
         narrower = AttachmentNarrower(self._env.store, self._publisher, self._env.now())
         retractions = []
         kept_attachments = {}
         postponed_files = []
         for attachment in attachments:
             try:
-                retractions += await self._draft_withdrawal(attachment, narrower)
+                retractions += await self._draft_withdrawal(attachment, narrower, is_trashing=is_trashing)
             except DomainError as error:
                 note = f"keeps its readers: {error.message}"
                 if lacks_room(error):
@@ -322,7 +330,7 @@ class Retractor:
         )
 
     async def _draft_withdrawal(
-        self, attachment: AttachmentPlan, narrower: AttachmentNarrower
+        self, attachment: AttachmentPlan, narrower: AttachmentNarrower, *, is_trashing: bool = False
     ) -> list[UnsignedRecord]:
         """Draft an attachment's retraction, unless it keeps its readers. `narrower` gets its copy."""
         if attachment.new_audience == attachment.audience:
@@ -334,10 +342,14 @@ class Retractor:
         if attachment.new_audience is not None:
             await asyncio.to_thread(narrower.add, attachment, attachment.new_audience)
         trash = _ALONG if attachment.to_trash and name_in(attachment.audience) is None else None
-        retraction = await self._env.store.read(
+        drafts = await self._env.store.read(
             partial(self._draft_deletion, item=item, audience=attachment.audience, trash=trash)
         )
-        return [replace(retraction, preconditions=attachment.preconditions)]
+        fields = placement_fields(Placement(is_along=is_trashing and attachment.new_audience is not None))
+        return [
+            replace(draft, extra={**(draft.extra or {}), **fields}, preconditions=attachment.preconditions)
+            for draft in drafts
+        ]
 
     def _describe_attachment(self, attachment: AttachmentPlan) -> AttachmentOutcome:
         make_outcome = partial(
@@ -393,10 +405,10 @@ class Retractor:
         if moved and (new_audience == PRIVATE or is_private_now(db, item)):
             extra[MOVED_FIELD] = True
         state = state_of(db, item)
-        if state.is_withdrawn or state.is_in_own_trash:
-            # Its readers were told when it went into the trash.
-            audience = PRIVATE
+        if state.trash.kind is not Trash.TEAM and (state.is_trashed or not state.heads):
             extra[FROM_TRASH_FIELD] = True
+        if state.is_withdrawn:
+            audience = PRIVATE  # Its readers have deleted it already.
         precondition = same_heads(state)
         draft = retraction_draft(
             audience, item, precondition, extra=extra, in_transaction=self.prepare_fingerprints(db, item)
@@ -412,24 +424,39 @@ class Retractor:
         trash: Placement | None,
         *,
         moved: bool = False,
-    ) -> UnsignedRecord:
-        """Draft the record that puts an item into the user's own trash, or else its retraction."""
+    ) -> list[UnsignedRecord]:
+        """Draft the record that puts an item into the user's own trash, or else those that erase it."""
         retraction = self.draft_retraction(db, item, audience, moved=moved)
-        if trash is None:
-            return retraction
-        if trash.is_fileless:
-            # Its text is welcome back.
-            retraction = replace(retraction, in_transaction=None)
-        if audience != PRIVATE:
-            return replace(retraction, extra={**(retraction.extra or {}), **placement_fields(trash)})
-        # Nobody has to lose it, so it keeps its id. Outside teams, a trash record counts only with a batch.
         state = state_of(db, item)
-        trash = replace(trash, trash=state.heads, batch=trash.batch or self._env.random_bytes(BATCH_BYTES))
-        return replace(
+        if trash is None and state.trash.kind is Trash.HIDDEN:
+            # Readers would return an ordinary retraction to a backup that is restored for this item's sake.
+            return [draft_withdrawal(db, state), replace(retraction, audience=PRIVATE)]
+        if trash is None:
+            return [retraction]
+        if state.trash.time >= self._env.now() + MAX_AHEAD_MS:
+            raise DomainError(ErrorCode.CONFLICT, f"{state.text_merge.title!r} stays: {CLOCK_AHEAD_REASON}")
+        # Outside teams, a trash record counts only with a batch and a list.
+        heads = state.heads[:MAX_TRASHED_HEADS] or (item,)
+        trash = replace(trash, trash=heads, batch=trash.batch or self._env.random_bytes(BATCH_BYTES))
+        placement = replace(
             draft_placement(db, state, trash),
+            use_older_keys=True,
             preconditions=retraction.preconditions,
-            in_transaction=retraction.in_transaction,
+            # The text of a deleted file is welcome back.
+            in_transaction=None if trash.is_fileless else retraction.in_transaction,
         )
+        return [placement]
+
+    async def withdraw(self, states: Sequence[ItemState]) -> None:
+        """Make the readers delete items of the user's trash, with their parts. They stay in her trash."""
+
+        def draft(db: sqlite3.Connection, batch: Sequence[ItemState]) -> list[UnsignedRecord]:
+            parts = {part.item: part for state in batch for part in (*trashed_parts(db, state), state)}
+            return [draft_withdrawal(db, part) for part in parts.values() if part.trash.kind is Trash.HIDDEN]
+
+        for batch in batched(states, _BATCH_SIZE, strict=False):
+            if drafts := await self._env.store.read(partial(draft, batch=batch)):
+                await self._publisher.commit(drafts)
 
     async def _retract_batch(
         self,
@@ -445,7 +472,12 @@ class Retractor:
             ]
         )
         stored = await self._publisher.commit(
-            [*withdrawals.records, *drafts],
+            # The last record of each target is the one to report.
+            [
+                *withdrawals.records,
+                *(first for each in drafts for first in each[:-1]),
+                *(each[-1] for each in drafts),
+            ],
             *(precondition for target in batch for precondition in target.preconditions),
             in_transaction=withdrawals.save_postponed,
         )
@@ -501,6 +533,17 @@ class Retractor:
                 for target in targets
             ]
         return targets
+
+
+def draft_withdrawal(db: sqlite3.Connection, state: ItemState) -> UnsignedRecord:
+    """Draft the retraction that only the readers of a hidden item obey."""
+    me = AuthorId(OWNER.get(db) or b"")
+    kept_settings = Placement(
+        is_restorable=True, is_along=state.trash.is_along, is_fileless=state.trash.is_fileless
+    )
+    extra = seen_fields(db, state.item, me) | placement_fields(kept_settings)
+    draft = retraction_draft(state.audience, state.item, same_heads(state), extra=extra)
+    return replace(draft, after=last_remark_time(db, state.item, me))
 
 
 def _is_untouched(db: sqlite3.Connection, item: Cid) -> bool:

@@ -19,7 +19,7 @@ from pknd.items.links.titles import LinkOrigin, is_file_link, link_origin_of, na
 from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.items.earlier_trash import is_trashed_before_joining
+from pknd.storage.store.records.items.hidden_trash import is_hidden_trash
 from pknd.storage.store.records.items.states import STATE_OF_FOUND_ITEMS, state_of
 from pknd.storage.store.rows import select_from_values
 
@@ -45,7 +45,7 @@ def link_warnings(
             del linked[cid]
     for state in (state_of(db, cid) for cid in linked):
         if state.is_trashed:
-            trashed_titles += [] if is_trashed_before_joining(db, state.item) else [state.text_merge.title]
+            trashed_titles += [] if is_hidden_trash(db, state.item) else [state.text_merge.title]
         elif state.heads and (readers := _describe_narrower_readers(view, origin, state)):
             titles_by_readers.setdefault(readers, []).append(state.text_merge.title)
     warnings = [

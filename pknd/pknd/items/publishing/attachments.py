@@ -107,7 +107,7 @@ def plan_attachments(
             note_audiences = {note.record.audience or PUBLIC for note in notes} | (
                 {copy_audiences[cid]} if cid in copy_audiences else set()
             )
-            new_audience = _narrow_audience(audience, note_audiences, people) if note_audiences else None
+            new_audience = narrow_audience(audience, note_audiences, people) if note_audiences else None
             pages = frozenset(
                 {own_versions[0].item_id, *(note.record.item_id for note in linking_notes)} & deleted
             )
@@ -141,7 +141,7 @@ def plan_narrowing(db: sqlite3.Connection, file: Cid, people: PeopleView) -> Att
     notes = _protecting_notes(db, _linking_notes(db, file), audience, people)
     # The user has not agreed to the file's deletion, so it stays even if no note shows it any more.
     note_audiences = {note.record.audience or PUBLIC for note in notes} or {PRIVATE}
-    new_audience = _narrow_audience(audience, note_audiences, people)
+    new_audience = narrow_audience(audience, note_audiences, people)
     preconditions = (same_heads(state_of(db, file)), no_new_links(db, file))
     plan = AttachmentPlan(head, item, new_audience, notes, preconditions=preconditions)
     return None if new_audience == audience else plan
@@ -224,7 +224,7 @@ def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[StoredRecord]:
     return [stored_from_row(row) for row in rows]
 
 
-def _narrow_audience(audience: str, note_audiences: Collection[str], people: PeopleView) -> str:
+def narrow_audience(audience: str, note_audiences: Collection[str], people: PeopleView) -> str:
     """Restrict an attached file's audience to the people who can read the notes that embed the file."""
     narrower = clamp_audience(audience, note_audiences)
     covers_all_readers = not any(

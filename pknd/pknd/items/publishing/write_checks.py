@@ -455,7 +455,7 @@ def _check_not_deleted(db: sqlite3.Connection, record: Record) -> None:
     if state.is_in_own_trash:
         next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", next_step)
-    if state.is_withdrawn and record.is_item:
+    if state.is_hidden_from_readers and record.is_item:
         problem = "this version is from before the item was deleted"
         raise DomainError(ErrorCode.CONFLICT, problem, "copy its text into the restored item")
 

@@ -26,7 +26,7 @@ from pknd.storage.store.contents.originals import lost_original_error
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.audience_changes import current_item_id, replacement_of
-from pknd.storage.store.records.items.own_trash import items_before_trash, waits_for_file
+from pknd.storage.store.records.items.own_trash import items_before_trash
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import VersionIds, count_versions, writers_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
@@ -140,7 +140,7 @@ def detail_of(
             )
         ),
         in_own_trash=present_state.is_in_own_trash,
-        waits_for_file=waits_for_file(db, present_state),
+        waits_for_file=present_state.waits_for_file,
         ratings=summarise_ratings(remarks, view),
         backlinks=incoming.backlinks,
         backlink_count=incoming.count,

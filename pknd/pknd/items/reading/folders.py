@@ -7,7 +7,7 @@ index page) in it. A trashed folder is a set of items that were trashed together
 
 import os
 import sqlite3
-from collections.abc import AsyncGenerator, Container, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Container, Mapping, Sequence
 from functools import partial
 from itertools import batched
 from typing import NamedTuple
@@ -178,11 +178,6 @@ class Folders:
 
         return await self._env.store.read(read_trashed_folder)
 
-    def restore(self, items: Iterable[Cid]) -> AsyncGenerator[Progress | UnmovedItem]:
-        return self.write_placements(
-            dict.fromkeys(items, Placement(trash=(), batch=self._env.random_bytes(BATCH_BYTES)))
-        )
-
     async def write_placements(
         self, placements: Mapping[Cid, Placement]
     ) -> AsyncGenerator[Progress | UnmovedItem]:
@@ -190,7 +185,8 @@ class Folders:
 
         def draft_placements(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnsignedRecord]:
             states = (state_of(db, item) for item in items)
-            return [draft_placement(db, state, placements[state.item]) for state in states if state.heads]
+            placeable = (state for state in states if state.heads or state.is_hidden_from_readers)
+            return [draft_placement(db, state, placements[state.item]) for state in placeable]
 
         def find_unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
             return [
@@ -301,7 +297,7 @@ class Folders:
             [(cid_text(item), state_of(db, item).text_merge.title) for item in contents[:_MAX_LISTED_ITEMS]],
             first.trash.time,
             who_trashed(first, view),
-            first.trash.is_own,
+            first.is_in_own_trash,
         )
 
     def _writable_tree(self, circle: str | None) -> str:

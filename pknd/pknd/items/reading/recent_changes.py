@@ -30,7 +30,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.folders.trees import exclude_circles_clause
-from pknd.storage.store.records.items.earlier_trash import is_trashed_before_joining
+from pknd.storage.store.records.items.hidden_trash import is_hidden_trash
 from pknd.storage.store.records.items.places import IS_IMPORTED, is_blank_front_page
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import (
@@ -171,7 +171,7 @@ def list_recent_changes(
         if count == 1
         else _describe_batch(db, view, row, count, posixpath.commonpath([first or TOP, last or TOP]))
         for item, row, count, first, last in rows[:limit]
-        if not is_trashed_before_joining(db, item)
+        if not is_hidden_trash(db, item)
     )
     sorted_changes = sorted(filter(None, changes), key=lambda change: (change.time > max_time, -change.time))
     return Changes(sorted_changes, len(rows) > limit)

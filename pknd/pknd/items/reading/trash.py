@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.summaries import Contributor, ItemList
-from pkn_protocol.pages.state import ItemState
+from pkn_protocol.pages.state import ItemState, Trash
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import read_placement
@@ -15,10 +15,16 @@ from pknd.social.trust.audiences import find_circle, match_left_circles
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of
 from pknd.storage.store.records.folders.trees import AFTER_FRONT_PAGES, Folder
-from pknd.storage.store.records.items.earlier_trash import no_earlier_trash_sql
+from pknd.storage.store.records.items.hidden_trash import no_earlier_trash_sql
 from pknd.storage.store.records.items.places import FRONT_PAGE_NAMES, folder_key
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import COLUMNS, get_record, stored_from_row
+
+_HAS_COPY = (
+    f"(trash = {Trash.WITHDRAWN:d} AND EXISTS (SELECT 1 FROM record AS notice"  # noqa: S608
+    " WHERE notice.item = item_state.item AND notice.is_notice AND +notice.audience = 'private'))"
+)
+"""SQL condition: an item has come back as a copy. A late edit may have given the old one a head again."""
 
 
 def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:
@@ -35,7 +41,7 @@ def trash_condition(
     Return the condition and its parameter values. If `circles` is empty, the condition selects the trashed
     items of all circles, also of those that the user is no longer in, and the user's own trashed items.
     """
-    is_shown = f"trashed IS NOT NULL AND NOT along AND {no_earlier_trash_sql(db)}"
+    is_shown = f"trashed IS NOT NULL AND NOT along AND NOT {_HAS_COPY} AND {no_earlier_trash_sql(db)}"
     if circles:
         return f"{is_shown} AND circle IN ({', '.join('?' * len(circles))})", [*circles]
     return f"{is_shown} AND (circle IS NOT NULL OR owner = ?)", [view.me]

@@ -22,7 +22,6 @@ from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.sources.files import LOCATION_LEAK_DIGEST, is_distinctive, may_have_moved
 from pknd.items.sources.renamed_tags import apply_renamings
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.items.own_trash import waits_for_file
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record, stored_versions
 from pknd.storage.store.settings import LACKS_REMOVED_PARTS
@@ -59,7 +58,9 @@ class ExistingItemMatcher:
         self._may_lack_sources = may_lack_sources(db)
         if not self._may_lack_sources:
             return
-        is_deleted = cache(lambda item: (state := state_of(db, item)).is_withdrawn or state.is_in_own_trash)
+        is_deleted = cache(
+            lambda item: (state := state_of(db, item)).is_hidden_from_readers or state.is_in_own_trash
+        )
         # The local file may match an old version, if the item was edited since.
         for content_size, row, item, is_head in db.execute(
             "SELECT payload.size, record.rowid, record.item, record.head"
@@ -106,7 +107,7 @@ class ExistingItemMatcher:
             if not (source.gone and is_known):
                 continue
             state = state_of(db, source.item)
-            if source.fate is Fate.ASKED or waits_for_file(db, state):
+            if source.fate is Fate.ASKED or state.waits_for_file:
                 place = "is in the trash" if state.is_trashed else "waits for your answer"
                 problem = f"{state.text_merge.title!r} {place}, since this file was gone"
                 raise DomainError(ErrorCode.CONFLICT, problem, "import the file to bring it back")

@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.deletions import is_deletion
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.leads import LIST_LIFETIME_MS, LeadList
@@ -129,7 +130,7 @@ class LeadKeeper:
             for part in batched(ids, m.MAX_IDS_PER_REQUEST):
                 fetch = m.Fetch(part, devices=True)
                 async for reply in fetch_records(connection, fetch, timeout_s=_REPLY_SECONDS):
-                    await self._sync.ingest_filtered(reply.blocks, authors, _is_retraction_or_device)
+                    await self._sync.ingest_filtered(reply.blocks, authors, _is_deletion_or_device)
         except ConnectionClosed:
             return False
         except TimeoutError:
@@ -176,8 +177,8 @@ class LeadKeeper:
             unhide_leads(db, [author])
 
 
-def _is_retraction_or_device(record: Record, _inner: Record | None) -> bool:
-    return record.kind in ("retraction", "device")
+def _is_deletion_or_device(record: Record, _inner: Record | None) -> bool:
+    return is_deletion(record) or record.kind == "device"
 
 
 def _needs_saving(received: LeadList, stored: LeadList | None) -> bool:

@@ -9,6 +9,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.state import Trash
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
@@ -22,7 +23,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.deleting.retract import retraction_against, retraction_of
 from pknd.storage.store.records.folders.typed_titles import with_folder_titles
-from pknd.storage.store.records.items.own_trash import withdrawal_of
+from pknd.storage.store.records.items.own_trash import hiding_record_of, trash_holding
 from pknd.storage.store.records.lookup import ItemFilter
 
 
@@ -97,7 +98,8 @@ def find_obsolete_ids(db: sqlite3.Connection, records: Iterable[Record]) -> set[
         for record in records
         if retraction_of(db, record.id) is not None
         or retraction_against(db, record.item_id, record.author) is not None
-        or withdrawal_of(db, record.item_id) is not None
+        or trash_holding(db, record.item_id) >= Trash.HIDDEN
+        or hiding_record_of(db, record.item_id, record.author) is not None
         or _is_replaced(db, record)
     }
 

@@ -10,6 +10,7 @@ from weakref import WeakSet
 from pkn_protocol.caches import clear_text_caches
 from pkn_protocol.records.model import ITEM_KINDS
 from pknd.base.wakeup import Wakeup
+from pknd.storage.store.records.items.own_trash import IS_RESTORATION
 from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
     DEVICE_NAME,
@@ -46,6 +47,8 @@ class Topic(IntEnum):
     """A folder was renamed."""
     OWN_TRASH = auto()
     """An item outside teams has gone into the trash."""
+    RESTORATIONS = auto()
+    """A record may have left the past, as when its item is back from the trash."""
     REMOVALS = auto()
     """A record was deleted."""
     ERASURES = auto()
@@ -147,6 +150,10 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
     Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state", "INSERT ON retracted", "INSERT ON moved"),
     Topic.RENAMINGS: ("INSERT ON folder_setting WHEN new.title IS NULL AND new.rank IS NULL",),
     Topic.OWN_TRASH: ("INSERT ON item_state WHEN new.trashed NOT NULL AND new.circle IS NULL",),
+    Topic.RESTORATIONS: (
+        "UPDATE OF past ON record WHEN old.past AND NOT new.past",
+        f"INSERT ON record WHEN {IS_RESTORATION.format('new')}",
+    ),
     Topic.REMOVALS: ("DELETE ON record",),
     Topic.ERASURES: ("DELETE ON record WHEN old.item NOT NULL", "INSERT ON erasure WHEN new.cid = x''"),
     Topic.MISSING_CONTENTS: ("INSERT ON missed",),

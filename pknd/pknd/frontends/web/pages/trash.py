@@ -97,7 +97,7 @@ async def _restore_item(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     ref = request.match_info["item"]
     fields = await context.read_form(request)
-    restore = context.items.own_trash.restore
+    restore = context.items.restorer.restore
     is_private = "private" in fields
     plan = (await restore(ref, RestoreRequest(dry_run=True, private=is_private))).plan
     if plan and form_field(fields, "shown") != digest(plan):

@@ -127,7 +127,7 @@ async def _trash_folder(request: web.Request) -> web.StreamResponse:
         len(plan.to_trash),
         plan.staying,
     )
-    return begin_bulk_run(request, run, context.items.own_trash.trash_folder(plan))
+    return begin_bulk_run(request, run, context.items.trasher.trash_folder(plan))
 
 
 async def _restore_folder(request: web.Request) -> web.StreamResponse:
@@ -135,9 +135,9 @@ async def _restore_folder(request: web.Request) -> web.StreamResponse:
     folders = context.items.collections.folders
     fields = await context.read_form(request)
     trashed, items = await folders.find_trashed(form_field(fields, "key"))
-    own_trash = context.items.own_trash
+    restorer = context.items.restorer
     is_private = "private" in fields
-    plan = () if is_private else await own_trash.describe_readers(items)
+    plan = () if is_private else await restorer.describe_readers(items)
     if plan and form_field(fields, "shown") != digest(plan):
         return context.render(request, "restore_readers.html", plan=plan, shown=digest(plan), key=trashed.key)
     tree_request = folder_request(
@@ -148,7 +148,7 @@ async def _restore_folder(request: web.Request) -> web.StreamResponse:
         partial(_report_outcome, f"“{trashed.label}” came back from the trash", tree_request),
         len(items),
     )
-    steps = own_trash.restore_folder(items, RestoreRequest(confirmed=True, private=is_private))
+    steps = restorer.restore_many(items, RestoreRequest(confirmed=True, private=is_private))
     return begin_bulk_run(request, run, steps)
 
 

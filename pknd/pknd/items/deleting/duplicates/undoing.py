@@ -26,7 +26,6 @@ from pknd.storage.store.records.items.audience_changes import (
     restore_source_files,
     retractions_of,
 )
-from pknd.storage.store.records.items.own_trash import waits_for_file, withdrawal_of
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -88,9 +87,9 @@ def _is_stranded(db: sqlite3.Connection, notice: StoredRecord, people: PeopleVie
     return (
         (is_erased or _is_retracted_elsewhere(db, kept.item, record))
         and redirect_notice_of(db, spare) == record
-        and withdrawal_of(db, spare) is None
+        and not state_of(db, spare).is_hidden_from_readers
         # Such an item never expires, and a computer that has the file restores it.
-        and not waits_for_file(db, kept)
+        and not kept.waits_for_file
         and may_delete_alone(db, people, notice)
     )
 

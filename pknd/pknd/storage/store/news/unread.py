@@ -14,6 +14,7 @@ from pkn_protocol.control.news import (
     ARRIVED,
     ERASED,
     LATE,
+    MISSED_TRASH,
     MOVED_IN,
     MOVED_OUT,
     OWN_REVIVED,
@@ -40,6 +41,7 @@ from pknd.storage.store.news.rules import (
     VALID_REASON_SQL,
     shown_reason,
 )
+from pknd.storage.store.records.items.hidden_trash import IS_IN_OTHERS_TRASH
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses
 from pknd.storage.store.records.visibility import (
@@ -84,18 +86,19 @@ _IS_CHANGE = (
     " AND record.item <> record.id AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
     " ON too.record = one.rowid WHERE one.id = record.item AND one.author = record.author)"
 )
-_TRASH_EVENTS = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
+_TRASH_EVENTS = (TRASHED, RESTORED, REVIVED, OWN_REVIVED, MISSED_TRASH)
 _MOVE_EVENTS = (MOVED_IN, MOVED_OUT, REFILED)
 _HAS_STATE = "EXISTS (SELECT 1 FROM item_state WHERE item_state.item = record.item AND ({}))"
-_ITEM_EXISTS = _HAS_STATE.format("live OR trashed NOT NULL OR ended NOT NULL")
+_ITEM_EXISTS = _HAS_STATE.format(f"live OR ended NOT NULL OR (trashed NOT NULL AND NOT {IS_IN_OTHERS_TRASH})")
 _HAS_VERSION = _HAS_STATE.format(
     "(SELECT kind FROM record AS one WHERE one.rowid = item_state.record) <> 'drop'"
 )
 """SQL condition: a line can show the item. A former member gets an erasure, but no page "Erased"."""
 _IS_COMMENT_ON_MOVED_ITEM = (
-    "(record.kind = 'comment'"
+    "(record.kind = 'comment'"  # noqa: S608
     " AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.is_notice AND +one.shown)"
-    " AND NOT EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.head))"
+    " AND NOT EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.head)"
+    f" AND NOT {_HAS_STATE.format(IS_IN_OTHERS_TRASH)})"
 )
 """SQL condition: a comment stays with an item that has got more readers, so only the news leads to it."""
 _IS_ERASED = (
@@ -107,6 +110,7 @@ _EVENT_STILL_APPLIES = (
     f"CASE news.event WHEN '{LATE}' THEN {_ITEM_EXISTS}"
     f" WHEN '{ERASED}' THEN {_ITEM_EXISTS} AND {_HAS_VERSION}"
     f" WHEN '{TRASHED}' THEN {_HAS_STATE.format('trashed = record.time')} AND NOT {_IS_ERASED}"
+    f" WHEN '{MISSED_TRASH}' THEN {_HAS_STATE.format('trash AND trashed NOT NULL')}"
     f" ELSE {_HAS_STATE.format('live')} END"
 )
 """SQL condition: the entry's event still applies. For example, a trashed page is still in the trash."""

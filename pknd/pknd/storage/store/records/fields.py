@@ -13,6 +13,7 @@ from typing import NamedTuple
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records import copies, hidden, places
 from pkn_protocol.records.authorship import is_open_to_assistants
+from pkn_protocol.records.deletions import is_deletion
 from pkn_protocol.records.drops import is_ancestry_record
 from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import BadId, Cid, parse_cid
@@ -65,6 +66,7 @@ class RecordFields(NamedTuple):
     is_notice: bool = False
     """Whether the version is the redirect notice that an audience change leaves in the old item."""
     sets_trash: bool = False
+    is_deletion: bool = False
     dated: int | None = None
     has_feed: bool = False
     feed_url: str | None = None
@@ -122,11 +124,17 @@ def fields_of(record: Record) -> RecordFields:
         )
     if record.kind == hidden.KIND:
         return RecordFields(record.by, subject=hidden.about_of(record), mark=_mark_of_hidden(record))
+    sets_trash = False
     if record.kind == places.KIND:
-        return RecordFields(record.by, sets_trash=places.read_placement(record).trash is not None)
-    if record.kind == "retraction":
-        return RecordFields(record.by, sets_trash=places.read_placement(record).is_restorable)
-    return RecordFields(record.by, is_bridge=is_ancestry_record(record))
+        sets_trash = places.read_placement(record).trash is not None
+    elif record.kind == "retraction":
+        sets_trash = places.read_placement(record).is_restorable
+    return RecordFields(
+        record.by,
+        sets_trash=sets_trash,
+        is_deletion=is_deletion(record),
+        is_bridge=is_ancestry_record(record),
+    )
 
 
 def index_named_ids(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:

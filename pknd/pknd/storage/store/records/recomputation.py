@@ -390,5 +390,11 @@ RECOMPUTATIONS = {
         "SELECT record FROM item_state WHERE circle IS NULL AND trashed NOT NULL",
         _for_each_record(lambda db, stored: refresh_item(db, stored.record.item_id)),
     ),
+    "trash_fields": Recomputation(f"{_ROWIDS_WHERE} kind = 'place' AND sets_trash", _refill_field_columns),
+    "trash_states": Recomputation(
+        "SELECT max(rowid) FROM record WHERE kind IN ('place', 'retraction') AND sets_trash"
+        " AND item NOT NULL GROUP BY item",
+        _for_each_record(lambda db, stored: refresh_item(db, stored.record.item_id)),
+    ),
 }
 """All recomputations, in the order in which they run. Each may rely on the rows of earlier ones."""

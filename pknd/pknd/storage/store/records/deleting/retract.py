@@ -24,13 +24,12 @@ from pknd.storage.store.records.deleting.rescued_records import (
 )
 from pknd.storage.store.records.discussion.remarks import find_remark_versions
 from pknd.storage.store.records.items.hidden_comments import hidden_records_of_rows
-from pknd.storage.store.records.items.own_trash import IS_WITHDRAWAL, withdrawal_of
+from pknd.storage.store.records.items.own_trash import IS_WITHDRAWAL
 from pknd.storage.store.records.items.owners import proven_owner
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.items.versions import refresh_item, refresh_stale_items
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.sync.past import set_item_past
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.source_files import forget_sources, take_sources_back
 
@@ -86,7 +85,7 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
     """
     if is_withdrawal(db, retraction):
         save_before_retraction(db, retraction, is_by_owner=True)
-        refresh_withdrawn(db, item)
+        refresh_item(db, item)
         return Removal()
     state = state_of(db, item)
     is_claimed_owner = state.circle is not None and (state.circle, state.owner) == (
@@ -114,12 +113,6 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
 
 def is_withdrawal(db: sqlite3.Connection, retraction: Record) -> bool:
     return read_placement(retraction).is_restorable and retraction.author == OWNER.get(db)
-
-
-def refresh_withdrawn(db: sqlite3.Connection, item: Cid) -> None:
-    """Take an item from the readers or give it back, after its withdrawal has come or has ceased to count."""
-    set_item_past(db, item, withdrawal_of(db, item) is not None)
-    refresh_item(db, item)
 
 
 def _may_delete_by_claim(db: sqlite3.Connection, item: Cid, claimant: AuthorId) -> bool:
@@ -152,7 +145,7 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
         )
     if is_withdrawal(db, retraction):
         take_sources_back(db, retraction.item_id)
-        refresh_withdrawn(db, retraction.item_id)
+        refresh_item(db, retraction.item_id)
 
 
 def remember_erased_records(db: sqlite3.Connection, retraction: Record, rowids: list[int]) -> None:

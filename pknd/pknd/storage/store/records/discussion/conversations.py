@@ -207,7 +207,11 @@ def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) 
 
 def is_deleted(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item was retracted or erased, and so its readers have lost its comments."""
-    return is_retracted(db, item) or (state := state_of(db, item)).is_withdrawn or state.ended is not None
+    return (
+        is_retracted(db, item)
+        or (state := state_of(db, item)).is_hidden_from_readers
+        or state.ended is not None
+    )
 
 
 def has_ended(db: sqlite3.Connection, item: Cid, version: Cid | None = None) -> bool:

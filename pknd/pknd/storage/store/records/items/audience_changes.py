@@ -7,6 +7,7 @@ from itertools import islice
 from pkn_protocol.pages.history import is_bare_claim
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import EARLIER_ITEMS
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.items.distinct_versions import distinct_rows_sql
@@ -139,9 +140,28 @@ def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
 
 
 def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
-    """List the old ids that an item has replaced, also while it is in the trash."""
-    rows = db.execute(f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows_sql('?1')})", (item,))  # noqa: S608
-    return [old_item for (old_item,) in rows.fetchall() if replacement_or_trashed(db, old_item) == item]
+    """List all the old ids that an item has replaced, also while it is in the trash."""
+    found = [old for old in _claimed_ids(db, item) if replacement_or_trashed(db, old) == item]
+    # A version names only so many ids, and these name the rest.
+    for later in found if len(found) >= EARLIER_ITEMS else ():
+        found += [
+            old
+            for old in _claimed_ids(db, later)
+            if old != item and old not in found and _is_ended_by_same_owner(db, old, later, item)
+        ]
+    return found
+
+
+def _claimed_ids(db: sqlite3.Connection, item: Cid) -> list[Cid]:
+    query = f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows_sql('?1')})"  # noqa: S608
+    return [old for (old,) in db.execute(query, (item,)).fetchall()]
+
+
+def _is_ended_by_same_owner(db: sqlite3.Connection, old: Cid, later: Cid, item: Cid) -> bool:
+    """Tell whether `later` may claim an old id, which no other item than `item` has replaced."""
+    owner = _find_owner(db, old)
+    is_ended = not has_head(db, old) and replacement_or_trashed(db, old) in (None, item)
+    return is_ended and owner is not None and owner == _find_owner(db, later)
 
 
 def has_head(db: sqlite3.Connection, item: Cid) -> bool:

@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import name_key, split_former_names
-from pknd.storage.store.records.items.earlier_trash import no_earlier_trash_sql
+from pknd.storage.store.records.items.hidden_trash import no_earlier_trash_sql
 from pknd.storage.store.records.lookup import COLUMNS, AnyRecord, StoredRecord, stored_from_row
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,

@@ -44,9 +44,9 @@ _SORT_IGNORED_CHARS_PATTERN = re.compile("[\x00-\x1f\u0300-\u036f]")
 _INSERT_ITEM_STATE_SQL = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
     " picture, attached, trashed, ended, head_author, head_time, head_received, head_is_file, is_blank,"
-    " along, batch, batch_record, state)"
+    " along, trash, batch, batch_record, state)"
 )
-_COLUMN_COUNT = 23
+_COLUMN_COUNT = 24
 _IMPORT_ACTION = b"i"
 _TRASH_ACTION = b"t"
 _RESTORE_ACTION = b"r"
@@ -179,7 +179,7 @@ def _find_last_bulk_action(
         return None, None
     if state.is_trashed or (not trash.heads and trash.time > max(version.time, state.position.time)):
         trash_record = get_record(db, Cid(trash.id))
-        if trash_record and trash.is_own and read_placement(trash_record.record).below is None:
+        if trash_record and state.is_in_own_trash and read_placement(trash_record.record).below is None:
             return None, None  # It went there without its folder.
         action = _TRASH_ACTION if state.is_trashed else _RESTORE_ACTION
         return (
@@ -295,6 +295,7 @@ def _state_columns(rowid: int, state: ItemState, lead: Record, received: int) ->
         lead.kind == "file",
         item.name == BLANK_FRONT_NAME and folder not in (None, TOP) and is_empty,
         state.trash.is_along,
+        state.trash.kind,
     )
 
 

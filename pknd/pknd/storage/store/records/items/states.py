@@ -6,7 +6,7 @@ from dataclasses import replace
 import cbor2
 
 from pkn_protocol.pages.rules import initial_state
-from pkn_protocol.pages.state import ItemState, Position, TextMerge, TrashSetting
+from pkn_protocol.pages.state import ItemState, Position, TextMerge, Trash, TrashSetting
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.storage.store.records.lookup import (
     COLUMNS,
@@ -70,11 +70,12 @@ def encode_state(state: ItemState) -> bytes:
 
 def _decode_state(data: bytes) -> ItemState:
     state = ItemState(*map(_lists_to_tuples, cbor2.loads(data)))  # type: ignore[arg-type]
+    trash = TrashSetting(*state.trash)
     return state._replace(
         text_merge=TextMerge(*state.text_merge),
         head_position=Position(*state.head_position),
         placed_position=Position(*state.placed_position),
-        trash=TrashSetting(*state.trash),
+        trash=trash._replace(kind=Trash(trash.kind)),
     )
 
 

@@ -10,6 +10,7 @@ from functools import cache
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Retraction, Vouch
+from pkn_protocol.records.places import hides_item
 from pkn_protocol.records.reader_sets import MAX_SETS_PER_OWNER, is_reader_set
 from pkn_protocol.trust.quotas import Caps
 from pknd.storage.store.records.admission.removed_devices import is_void, removed_at, removed_devices
@@ -142,6 +143,11 @@ class CapCheck:
                 author,
             )
             return deletes_stored_record and self._claim_cap_exemption(author, record.item)
+        if hides_item(record):
+            is_shown = self._row_exists(
+                "item_state WHERE item = ? AND owner = ? AND live", record.item, author
+            )
+            return is_shown and self._claim_cap_exemption(author, record.item)
         return in_reserve and isinstance(body, Vouch) and not body.vouched
 
     def _claim_cap_exemption(self, author: AuthorId, target: bytes | None) -> bool:

@@ -120,7 +120,7 @@ def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: b
     rows = db.execute(
         "SELECT rowid FROM record WHERE author = ? AND wire AND (scope <> x''"  # noqa: S608
         f" OR item IN (SELECT item FROM supplied) OR {no_hidden_lead_sql()}"
-        " OR (kind = 'retraction' AND NOT ?))",
+        " OR (is_deletion AND NOT is_bridge AND NOT ?))",
         (author, with_retractions),
     )
     if not (kept_rows := {row for (row,) in rows}):

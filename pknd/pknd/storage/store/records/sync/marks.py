@@ -6,9 +6,13 @@ from typing import NamedTuple
 from pkn_protocol.reconciliation.sums import STANDING_PERIOD
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.sync.marks import Mark, OwnRecord
+from pknd.storage.store.records.items.own_trash import last_restoration_sql
 from pknd.storage.store.settings import LAST_COMPARED
 
-_WIRE_COLUMNS = f"wire.rowid, wire.id, wire.scope, wire.time, wire.expires, wire.period = {STANDING_PERIOD}"
+_WIRE_COLUMNS = (
+    f"wire.rowid, wire.id, wire.scope, wire.time, wire.expires, wire.period = {STANDING_PERIOD},"  # noqa: S608
+    f" {last_restoration_sql('(SELECT item FROM record WHERE id = ?1)')}"
+)
 
 
 class MetDevice(NamedTuple):

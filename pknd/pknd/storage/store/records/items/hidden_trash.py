@@ -1,14 +1,17 @@
-"""The part of a team's trash that is older than the user's membership, which she is not shown."""
+"""The trash that the user is not shown: other people's own, and a team's from before her membership."""
 
 # ruff: noqa: S608 (the SQL is put together from constants and numbers)
 import sqlite3
 
+from pkn_protocol.pages.state import Trash
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.team import LogCircle
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST
 from pknd.storage.store.settings import OWNER, OWNER_SQL
 from pknd.storage.store.social.teams import known_circle
 
+IS_IN_OTHERS_TRASH = f"(item_state.trash >= {Trash.HIDDEN:d} AND item_state.owner IS NOT {OWNER_SQL})"
+"""SQL condition on a row of `item_state`: its owner has hidden the item from the user."""
 # What she has written or trashed stays visible, even if the trasher's clock is behind that of the admin who
 # added her.
 _IS_EARLIER_TRASH = (
@@ -17,13 +20,16 @@ _IS_EARLIER_TRASH = (
 )
 
 
-def is_trashed_before_joining(db: sqlite3.Connection, item: Cid) -> bool:
-    query = "SELECT circle FROM item_state WHERE item = ? AND trashed NOT NULL AND circle NOT NULL"
-    row = db.execute(query, (item,)).fetchone()
-    if row is None:
-        return False
-    condition = _IS_EARLIER_TRASH.format("item_state", _hidden_until(db, row[0]))
-    return db.execute(f"{query} AND {condition}", (item,)).fetchone() is not None
+def is_hidden_trash(db: sqlite3.Connection, item: Cid) -> bool:
+    source = "FROM item_state WHERE item = ?"
+    row = db.execute(
+        f"SELECT {IS_IN_OTHERS_TRASH}, iif(trashed NOT NULL, circle, NULL) {source}", (item,)
+    ).fetchone()
+    is_in_others_trash, circle = row or (False, None)
+    if circle is None:
+        return bool(is_in_others_trash)
+    condition = _IS_EARLIER_TRASH.format("item_state", _hidden_until(db, circle))
+    return db.execute(f"SELECT 1 {source} AND {condition}", (item,)).fetchone() is not None
 
 
 def no_earlier_trash_sql(db: sqlite3.Connection, alias: str = "item_state") -> str:

@@ -1,0 +1,178 @@
+"""Bringing items back from any trash. They return as the same items, unless they are withdrawn."""
+
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncGenerator, Sequence
+from functools import partial
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.collections import UnmovedItem
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.readers import ReadersRequest, Restored, RestoreRequest
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.work import Progress
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.batches import BATCH_BYTES
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.places import Placement
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.items.audience_changes.service import AudienceChanger
+from pknd.items.audience_changes.wording import audience_with_members, describe_restored_readers
+from pknd.items.publishing.attachments import narrow_audience, trashed_attachments
+from pknd.items.publishing.trashed_parts import narrowed_by_trashing, parts_to_restore, trashed_parts
+from pknd.items.reading.folders import Folders
+from pknd.items.references import find_item, find_with_state, resolve_trashed_title
+from pknd.items.service import Items
+from pknd.social.trust.audiences import check_widening, widens_audience
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import state_of
+
+
+class Restorer:
+    """Service that restores items, with their attachments."""
+
+    def __init__(
+        self, env: Environment, people: CurrentView, items: Items, folders: Folders, changer: AudienceChanger
+    ) -> None:
+        self._env = env
+        self._people = people
+        self._items = items
+        self._folders = folders
+        self._changer = changer
+
+    async def restore(self, ref: str, request: RestoreRequest) -> Restored:
+        """Bring one item back, by its reference or title."""
+        store = self._env.store
+        _, state = await store.read(lambda db: find_with_state(db, resolve_trashed_title(db, ref)))
+        title = repr(state.text_merge.title)
+        if not state.is_trashed:
+            raise DomainError(ErrorCode.CONFLICT, f"{title} is not in the trash")
+        if _needs_copy(state, request):
+            return await self._restore_as_copy(state, _audience_after(state, request), request)
+        if request.private and state.audience != PRIVATE:
+            problem = f"{title} has kept its readers in the trash"
+            raise DomainError(ErrorCode.CONFLICT, problem, "restore it, and then change them")
+        plan = await store.read(partial(self._describe, state=state))
+        if request.dry_run:
+            return Restored(plan)
+        if not state.is_in_own_trash:
+            return Restored(plan, await self._items.edit(cid_text(state.item), EditRequest(restore=True)))
+        audience = state.audience or PUBLIC
+        check_widening(self._people.view, title, PRIVATE, audience, confirmed=request.confirmed)
+        async for step in self._restore_in_place([state], batch=None):
+            if isinstance(step, UnmovedItem):
+                raise DomainError(ErrorCode.CONFLICT, f"{step.title!r} is not restored: {step.reason}")
+        head = await store.read(lambda db: find_item(db, cid_text(state.item)))
+        return Restored(plan, await self._items.build_publish_reply(head.record, ()))
+
+    async def restore_many(
+        self, items: Sequence[Cid], request: RestoreRequest
+    ) -> AsyncGenerator[Progress | UnmovedItem]:
+        """Restore items in one act that the user has confirmed. Yield progress, and each item that stays."""
+        states = await self._read_states(items)
+        copied = [state for state in states if _needs_copy(state, request)]
+        same = [state for state in states if not _needs_copy(state, request)]
+        async for step in self._restore_in_place(same, batch=self._env.random_bytes(BATCH_BYTES)):
+            if isinstance(step, Progress):
+                # Its total has the attachments too.
+                yield Progress(step.done * len(same) // (step.total or 1), len(states))
+            else:
+                yield step
+        for number, state in enumerate(copied, len(same)):
+            yield Progress(number, len(states))
+            try:
+                await self._restore_as_copy(state, _audience_after(state, request), request)
+            except DomainError as error:
+                yield UnmovedItem(cid_text(state.item), state.text_merge.title, error.message)
+
+    async def restore_files_of(self, items: Sequence[Cid]) -> None:
+        """Restore the trashed files that current notes show, for no other readers than these have."""
+
+        def find_files(db: sqlite3.Connection, item: Cid) -> tuple[ItemState, list[ItemState]]:
+            return state_of(db, item), trashed_attachments(db, [item])
+
+        for item in dict.fromkeys(items):
+            note, files = await self._env.store.read(partial(find_files, item=item))
+            for file in files:
+                try:
+                    if file.is_hidden_from_readers and file.audience != note.audience:
+                        await self._give_file_to(note, file.item, file.audience or PUBLIC)
+                    else:
+                        await self.restore(cid_text(file.item), RestoreRequest(confirmed=True))
+                except DomainError as error:
+                    log.event(
+                        "trash.not_restored", LogLevel.WARNING, item=cid_text(file.item), code=error.code
+                    )
+
+    async def describe_readers(self, items: Sequence[Cid]) -> tuple[str, ...]:
+        """Say who would get to read these items again."""
+        states = await self._read_states(items)
+        counts = Counter(state.audience or PUBLIC for state in states if state.is_hidden_from_readers)
+        view = self._people.view
+        return tuple(
+            f"{count(number, 'item')} will be for {audience_with_members(view, audience)}"
+            for audience, number in sorted(counts.items())
+        )
+
+    async def _read_states(self, items: Sequence[Cid]) -> list[ItemState]:
+        return await self._env.store.read(lambda db: [state_of(db, item) for item in items])
+
+    def _describe(self, db: sqlite3.Connection, state: ItemState) -> tuple[str, ...]:
+        if not state.is_hidden_from_readers:
+            return ()
+        narrowed = (file for file, _ in narrowed_by_trashing(db, state))
+        files = {part.item: part for part in (*trashed_parts(db, state), *narrowed) if part.heads}
+        return tuple(describe_restored_readers(self._people.view, state, list(files.values())))
+
+    async def _restore_in_place(
+        self, states: Sequence[ItemState], *, batch: bytes | None
+    ) -> AsyncGenerator[Progress | UnmovedItem]:
+        """Restore items that keep their ids. Their parts come first, so that no note lacks its pictures."""
+        store = self._env.store
+        all_parts = await store.read(lambda db: [parts_to_restore(db, state) for state in states])
+        same = [*(part for parts in all_parts for part in parts.same), *states]
+        placements = dict.fromkeys((state.item for state in same), Placement(trash=(), batch=batch))
+        async for step in self._folders.write_placements(placements):
+            yield step
+        narrowed = await store.read(lambda db: [list(narrowed_by_trashing(db, state)) for state in states])
+        for note, parts, files in zip(states, all_parts, narrowed, strict=True):
+            try:
+                for file in parts.copied:
+                    await self._give_file_to(note, file.item, file.audience or PUBLIC)
+                for file, former_audience in files:
+                    await self._give_file_to(note, file.item, former_audience)
+            except DomainError as error:
+                reason = f"it is back, but one of its files is not: {error.message}"
+                yield UnmovedItem(cid_text(note.item), note.text_merge.title, reason)
+
+    async def _give_file_to(self, note: ItemState, item: Cid, former_audience: str) -> None:
+        """Let a restored note's readers have a copy of its file, if they had the file before."""
+        view = self._people.view
+        file = await self._env.store.read(lambda db: state_of(db, current_item_id(db, item)))
+        present_audience = PRIVATE if file.is_trashed else file.audience or PUBLIC
+        audience = narrow_audience(former_audience, {note.audience or PUBLIC, present_audience}, view)
+        if file.is_hidden_from_readers:
+            await self._restore_as_copy(file, audience, RestoreRequest(confirmed=True))
+        elif file.heads and widens_audience(present_audience, audience, view):
+            await self._changer.change(cid_text(file.item), ReadersRequest(audience, confirmed=True))
+
+    async def _restore_as_copy(self, state: ItemState, audience: str, request: RestoreRequest) -> Restored:
+        """Restore an item under a new id. Its former readers are to delete the old one."""
+        if request.dry_run and not state.is_withdrawn:
+            return Restored()
+        if not request.dry_run:
+            await self._items.retracting.withdraw([state])
+        return await self._changer.restore(state.item, audience, request)
+
+
+def _needs_copy(state: ItemState, request: RestoreRequest) -> bool:
+    return state.is_withdrawn or (state.is_hidden_from_readers and request.private)
+
+
+def _audience_after(state: ItemState, request: RestoreRequest) -> str:
+    return PRIVATE if request.private else state.audience or PUBLIC
