@@ -7,6 +7,7 @@ from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.named_readers import reads
 from tests.support.page import read_view
+from tests.support.recordings import sound
 
 pytestmark = pytest.mark.slow
 
@@ -54,3 +55,61 @@ def test_erased_words_leave_the_names_and_titles_of_folders(pair):
         for path in "/", "/recent", "/inbox", f"/items/{page}", f"/items/{page}/history":
             shown += read_view(member, path).text_content()
         assert "Miller" not in shown and not reads(member, "Miller")
+
+
+def save_talk(folder):
+    folder.mkdir(exist_ok=True)
+    (folder / "talk.wav").write_bytes(sound())
+    (folder / "talk.vtt").write_text("WEBVTT\n\n00:00.000 --> 00:02.000\nWe will dismiss Carl.\n")
+    return str(folder / "talk.wav"), str(folder / "talk.vtt")
+
+
+def act(person, *words):
+    done = person.run(*words, "--yes")
+    assert done.returncode == 0, done.stderr
+    settle()
+    return done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("audience", ["trusted", "works"])
+def test_a_transcript_goes_returns_and_is_erased_with_its_recording(pair, tmp_path, audience):
+    anna, ben = pair
+    talk, words = (anna.pkn("publish", file, "--to", audience)["item"] for file in save_talk(tmp_path))
+    settle()
+    assert reads(ben, "dismiss")
+    told = act(anna, "trash", "add", talk)
+    assert "talk.vtt" in told and "stays" not in told and not reads(ben, "dismiss")
+    act(anna, "trash", "restore", talk)
+    assert reads(ben, "dismiss") and ben.pkn("show", words)["trashed"] is None
+
+    act(anna, "trash", "add", words)
+    settle(1)
+    act(anna, "trash", "add", talk)
+    act(anna, "trash", "restore", talk)
+    assert not reads(ben, "dismiss"), "she has trashed it for its own sake"
+    act(anna, "trash", "restore", words)
+
+    act(anna, "trash", "add", talk)
+    act(anna, "erase", talk)
+    assert all("dismiss" not in person.run("show", words).stdout for person in pair)
+
+
+def test_only_an_admin_erases_a_colleagues_transcript(pair, tmp_path):
+    anna, ben = pair
+    talk_file, words_file = save_talk(tmp_path)
+    talk = ben.pkn("publish", talk_file, "--to", "works")["item"]
+    anna.pkn("publish", words_file, "--to", "works")
+    settle()
+    assert "'talk.vtt' stays, since it is not yours" in act(ben, "trash", "add", talk)
+    assert reads(ben, "dismiss")
+    act(ben, "trash", "restore", talk)
+    act(anna, "erase", talk, "--others")
+    assert not reads(ben, "dismiss")
+
+
+def test_a_followed_transcript_stays_while_its_file_does(pair, tmp_path):
+    anna, ben = pair
+    talk, _ = save_talk(tmp_path / "talks")
+    act(anna, "follow", str(tmp_path / "talks"), "--to", "trusted", "--rest", "0")
+    assert "stays, since its file is in a followed folder" in act(anna, "retract", talk)
+    assert reads(ben, "dismiss")

@@ -75,29 +75,12 @@ def test_words_from_before_the_transcript_stay_in_sight_and_can_be_corrected(tmp
             async with browser_of(ann.inside.daemon) as browser:
                 _, view = await browser.get(f"/items/{talk}")
                 assert f"/items/{talk}/correct" in view and view.count('id="t=30"') == 1
-                assert "The transcript <bdi>talk.vtt</bdi> stays." in view
-                assert "</bdi> stays." not in (await browser.get(f"/items/{words}"))[1]
+                assert "Your transcript goes with it" in view
+                assert "goes with it" not in (await browser.get(f"/items/{words}"))[1]
                 return (await browser.send(f"/items/{talk}/correct", wrong="helicopter", right="<b>"))[1]
 
         view = Background.current().run(corrected())
         assert view.index("postpone") < view.index("We order a &lt;b&gt;.")
-
-
-@pytest.mark.slow
-def test_a_deletion_names_the_transcript_that_stays(tmp_path: Path) -> None:
-    with running(ann := InsideNode("Ann", tmp_path)):
-        (tmp_path / "talk.wav").write_bytes(sound())
-        (tmp_path / "talk.vtt").write_text(VTT)
-        ann.pkn("team", "new", "aero")
-        files = (str(tmp_path / one) for one in ("talk.wav", "talk.vtt"))
-        talk, words = (ann.pkn("publish", one, "--to", "aero")["item"] for one in files)
-        assert "the transcript 'talk.vtt' stays" in ann.run("trash", "add", talk).stderr
-        ann.pkn("trash", "restore", talk)
-        assert "the transcript 'talk.vtt' stays" in str(ann.pkn("retract", talk, "--dry-run"))
-        assert "stays" not in str(ann.pkn("retract", talk, words, "--dry-run"))
-        ann.pkn("move", talk, "--to", "private", "--yes")
-        done = ann.run("retract", "talk.wav", "--yes")
-        assert "the transcript 'talk.vtt' stays" in done.stdout + done.stderr
 
 
 @pytest.mark.slow

@@ -40,9 +40,10 @@ from pknd.items.deleting.retract import (
     items_from_files,
     may_delete_alone,
 )
+from pknd.items.deleting.transcripts import find_transcripts, reason_to_stay
 from pknd.items.deleting.warnings import build_warnings, warn_of_backups
 from pknd.items.deleting.word_search import WordSearch
-from pknd.items.links.companion_files import companions_left_behind, is_transcript
+from pknd.items.links.companion_files import is_transcript
 from pknd.items.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.items.publishing.preconditions import no_new_links, same_heads
 from pknd.items.publishing.publisher import Publisher
@@ -80,6 +81,7 @@ class ErasureTarget:
     plan: Erasure
     replan: Callable[[sqlite3.Connection], Erasure | None]
     hits: tuple[WordHit, ...] = ()
+    is_transcript: bool = False
 
 
 @value_class
@@ -159,29 +161,30 @@ class DeletionPlanner:
     ) -> tuple[list[ErasureTarget], list[RetractionTarget], list[str]]:
         """Plan a delete request. Return (targets to trash or erase, targets to retract, warnings).
 
-        The warnings name what stays, such as transcripts and the history of items that have moved. They also
-        name the notes of answers that are deleted too, and the sent copies that stay.
+        The warnings name what stays, such as the history of items that have moved. They also name
+        transcripts, the notes of answers that are deleted too, and the sent copies that stay.
         """
         view = self._publisher.people
         deletions: dict[str, ErasureTarget] = {}
         to_retract: list[StoredRecord] = []
 
-        def plan_whole(db: sqlite3.Connection, stored: StoredRecord) -> Erasure | None:
-            mode = deletion_mode_of(request, is_remark=not stored.record.is_item)
+        def plan_whole(db: sqlite3.Connection, stored: StoredRecord, mode: DeletionMode) -> Erasure | None:
             return plan_deletion(db, stored, state_of(db, stored.record.item_id), view, mode)
 
         def plan_version(db: sqlite3.Connection, version: StoredRecord) -> Erasure:
             return plan_version_erasure(db, version.record, state_of(db, version.record.item_id), view)
 
-        def add(stored: StoredRecord) -> None:
+        def add(stored: StoredRecord, mode: DeletionMode | None = None) -> None:
             record = stored.record
+            mode = mode or deletion_mode_of(request, is_remark=not record.is_item)
             state = state_of(db, stored.record.item_id)
-            if (plan := plan_whole(db, stored)) is None:
+            if (plan := plan_whole(db, stored, mode)) is None:
                 to_retract.append(stored)
                 return
             ref = cid_text(state.item if record.is_item else first_version_id(record))
             title = record.body.text if isinstance(record.body, Comment) else state.text_merge.title
-            deletions[ref] = ErasureTarget(ref, title, plan, partial(plan_whole, stored=stored))
+            replan = partial(plan_whole, stored=stored, mode=mode)
+            deletions[ref] = ErasureTarget(ref, title, plan, replan, is_transcript=is_transcript(stored))
 
         for ref in request.items:
             stored = _find_target(db, ref, erases=request.erases)
@@ -205,21 +208,27 @@ class DeletionPlanner:
         ):
             if (head := current_version(db, item)) is not None:
                 add(head)
+        plans = (target.plan for target in deletions.values())
+        ending = {plan.state.item: plan for plan in plans if plan.moves_to_trash}
+        deleted_items = {*ending, *(stored.record.item_id for stored in to_retract if stored.record.is_item)}
+        transcripts = {
+            file.record.item_id: (file, recording)
+            for file, recording in find_transcripts(db, () if request.moved else deleted_items)
+        }
+        warnings = []
+        for item, (file, recording) in transcripts.items():
+            can_return = recording in ending and not ending[recording].erases_whole_item
+            mode = DeletionMode.TRASH if can_return else deletion_mode_of(request)
+            title = body_of(file.record).title
+            if reason := reason_to_stay(db, item, view, mode):
+                warnings.append(f"the transcript {title!r} stays, since {reason} (pkn:{cid_text(item)})")
+            else:
+                warnings.append(f"the transcript {title!r} goes with its recording")
+                add(file, mode)
         # If an erased item has moved before, its earlier items still have its old versions.
         erased = [target.plan.state.item for target in deletions.values() if target.plan.erases_whole_item]
         retracted_items = [
             stored.record.item_id for stored in to_retract if stored.record.is_item and not request.moved
-        ]
-        trashed = [target.plan.state.item for target in deletions.values() if target.plan.moves_to_trash]
-        deleted_heads = (
-            ()
-            if request.moved
-            else (current_version(db, item) for item in (*erased, *trashed, *retracted_items))
-        )
-        warnings = [
-            f"the transcript {body_of(file.record).title!r} stays (pkn:{cid_text(file.record.item_id)})"
-            for file in companions_left_behind(db, filter(None, deleted_heads))
-            if is_transcript(file)
         ]
         for stored in to_retract:
             remark = None if stored.record.is_item else [stored.record]

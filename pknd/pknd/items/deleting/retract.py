@@ -43,6 +43,7 @@ from pknd.items.deleting.rescued_history import history_drafts
 from pknd.items.editing.copies import draft_restoration
 from pknd.items.editing.filing import CLOCK_AHEAD_REASON
 from pknd.items.editing.placing import draft_placement
+from pknd.items.links.companion_files import is_transcript
 from pknd.items.publishing.attachments import AttachmentPlan, plan_attachments
 from pknd.items.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.items.publishing.publisher import Publisher
@@ -525,7 +526,10 @@ class Retractor:
         is_final = request.erases or request.moved
         targets = [
             replace(_plan_retraction(db, own_record), trash=None if is_final else _plan_trash(db, own_record))
-            for own_record in sorted(own_records.values(), key=lambda own_record: -own_record.record.time)
+            # A transcript returns with its recording only if it was not trashed before it.
+            for own_record in sorted(
+                own_records.values(), key=lambda own: (is_transcript(own), -own.record.time)
+            )
         ]
         if request.moved:  # A private note is to keep all comments.
             return [

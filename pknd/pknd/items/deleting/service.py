@@ -134,8 +134,10 @@ class DeletionService:
             erased += await self._clean_private_texts(search)
             erased += await self._clean_folders(search)
         # The originals of moved items are last in the list. They are deleted first, since a second call would
-        # not find them.
-        for number, target in enumerate(reversed(plan.erasures)):
+        # not find them. A transcript returns with its recording only if it was not trashed before it.
+        targets = list(reversed(plan.erasures))
+        targets.sort(key=lambda target: target.is_transcript)
+        for number, target in enumerate(targets):
             yield Progress(number, len(plan.erasures), target.title)
             erased += await self._erase_target(target, plan.request, files)
         if plan.drops_records or (search and erased):
@@ -254,13 +256,14 @@ def _summarise(
     search: WordSearch | None,
 ) -> RetractSummary:
     """Join the retractions and the erasures in one summary. `search` is the last search for the words."""
-    results = (*reversed(erased), *retracted.items)
+    transcripts = {target.ref for target in plan.erasures if target.is_transcript}
+    results = sorted((*reversed(erased), *retracted.items), key=lambda result: result.id in transcripts)
     files = (*retracted.attachments, *erased_files.values())
     lost_files = Losses(files=sum(file.outcome == RETRACTED for file in files))
     warnings = [*(search.warnings if search else plan.problems), *plan.warnings]
     return replace(
         retracted,
-        items=results,
+        items=tuple(results),
         attachments=files,
         losses=sum((result.losses for result in results if result.losses), lost_files),
         left=search.leftovers if search else (),

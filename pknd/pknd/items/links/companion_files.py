@@ -11,11 +11,12 @@ from collections.abc import Iterable
 
 from pkn_protocol.file_formats import TRANSCRIPT_SUFFIXES, suffix_of
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import name_key
 from pknd.items.links.resolved import player_tag_of
 from pknd.storage.store.records.items.item_names import sibling_files
-from pknd.storage.store.records.items.states import current_version
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, backlinks
 from pknd.storage.store.sources.feeds import feed_title
 
@@ -104,6 +105,15 @@ def companions_left_behind(db: sqlite3.Connection, leaving: Iterable[StoredRecor
         other.record.item_id: other for file in files.values() for other in companion_files(db, file)
     }
     return [companion for item, companion in companions.items() if item not in files]
+
+
+def trashed_transcripts(db: sqlite3.Connection, recording: ItemState) -> list[ItemState]:
+    """List the transcripts that have gone into the trash with an item, if it is a recording."""
+    version = current_version(db, recording.item) if recording.is_trashed else None
+    if version is None or not is_recording(version):
+        return []
+    states = (state_of(db, file.record.item_id) for file in _find_companions_by_name(db, version))
+    return [state for state in states if not (state.ended or state.trash.is_fileless)]
 
 
 def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> list[StoredRecord]:

@@ -3,6 +3,7 @@
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Sequence
+from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.amounts import count
@@ -20,6 +21,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.items.audience_changes.service import AudienceChanger
 from pknd.items.audience_changes.wording import audience_with_members, describe_restored_readers
+from pknd.items.links.companion_files import trashed_transcripts
 from pknd.items.publishing.attachments import narrow_audience, trashed_attachments
 from pknd.items.publishing.trashed_parts import narrowed_by_trashing, parts_to_restore, trashed_parts
 from pknd.items.reading.folders import Folders
@@ -46,9 +48,21 @@ class Restorer:
         self._changer = changer
 
     async def restore(self, ref: str, request: RestoreRequest) -> Restored:
-        """Bring one item back, by its reference or title."""
+        """Bring one item back, by its reference or title. A recording brings its transcripts."""
         store = self._env.store
         _, state = await store.read(lambda db: find_with_state(db, resolve_trashed_title(db, ref)))
+        transcripts = await store.read(partial(trashed_transcripts, recording=state))
+        restored = await self._restore_one(state, request)
+        for transcript in () if request.dry_run else transcripts:
+            await self._restore_one(transcript, request)
+        # A plan has lines only if somebody gets to read the item anew.
+        lines = (
+            f'its transcript "{file.text_merge.title}" goes along' for file in transcripts if restored.plan
+        )
+        return replace(restored, plan=(*restored.plan, *lines))
+
+    async def _restore_one(self, state: ItemState, request: RestoreRequest) -> Restored:
+        store = self._env.store
         title = repr(state.text_merge.title)
         if not state.is_trashed:
             raise DomainError(ErrorCode.CONFLICT, f"{title} is not in the trash")
@@ -74,7 +88,7 @@ class Restorer:
         self, items: Sequence[Cid], request: RestoreRequest
     ) -> AsyncGenerator[Progress | UnmovedItem]:
         """Restore items in one act that the user has confirmed. Yield progress, and each item that stays."""
-        states = await self._read_states(items)
+        states = await self._env.store.read(partial(_with_transcripts, items=items))
         copied = [state for state in states if _needs_copy(state, request)]
         same = [state for state in states if not _needs_copy(state, request)]
         async for step in self._restore_in_place(same, batch=self._env.random_bytes(BATCH_BYTES)):
@@ -168,6 +182,12 @@ class Restorer:
         if not request.dry_run:
             await self._items.retracting.withdraw([state])
         return await self._changer.restore(state.item, audience, request)
+
+
+def _with_transcripts(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:
+    states = [state_of(db, item) for item in items]
+    states += [file for state in states for file in trashed_transcripts(db, state)]
+    return list({state.item: state for state in states}.values())
 
 
 def _needs_copy(state: ItemState, request: RestoreRequest) -> bool:
