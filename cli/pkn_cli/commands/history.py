@@ -82,7 +82,7 @@ def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) ->
                 ),
                 title_of(version.title),
                 size(version.size),
-                "before deletion" if is_old else _label(version),
+                "earlier" if is_old else _label(version),
             ]
             for is_old, versions in ((False, listing.versions), (True, listing.before_trash))
             for version in versions

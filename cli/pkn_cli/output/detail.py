@@ -119,7 +119,7 @@ def detail_lines(
         notes=notes or {},
     )
     if item.comments_before_trash:
-        yield from ("", dim("From before it was deleted, for you alone:"))
+        yield from ("", dim("Earlier comments, which later readers do not get:"))
         yield from _thread_lines(
             item.comments_before_trash, noun, show_all=show_all, verdicts=(), can_decide=False, notes={}
         )
@@ -148,7 +148,7 @@ def _describe_origin(item: ItemDetail) -> str:
     is_own = item.trust is Trust.SELF
     shows_key = is_piped() and item.author_claimed and not is_own
     relation = "" if is_own else relationship_labels(item)[0]
-    readers = readers_label(item)
+    readers = "" if item.in_own_trash else readers_label(item)
     parts = [
         shown_version_ref(item) if is_piped() else "",
         writers_of(item) + (f", {key_ref(item.author)}" if shows_key else ""),

@@ -286,7 +286,7 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
     if not is_hidden_trash(db, stored.record.item_id):
         return stored
     if name_in(stored.record.audience or "") is None:
-        raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted by its author")
+        raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted by its author, or is no longer shared")
     raise DomainError(ErrorCode.NO_SUCH_ITEM, "it was deleted before you joined its team", "ask an admin")
 
 
@@ -306,7 +306,7 @@ def _find_any_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> Stored
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_id)})
         raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted, and a new copy took its place", step)
     if not ids and retracted_rows:
-        raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted by its author")
+        raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted by its author, or is no longer shared")
     if not ids and (comment := find_edited_comment(db, low, high)) is not None:
         return comment
     if not ids:

@@ -528,7 +528,7 @@ def test_a_version_from_before_the_deletion_does_not_mean_the_restored_item(anna
     anna.pkn("retract", item, "--yes")
     restore(anna, item, "--private")
     lines = anna.run("history", item).stdout.splitlines()
-    refs = [line.split()[0] for line in lines if "before deletion" in line]
+    refs = [line.split()[0] for line in lines if "earlier" in line]
     assert len(refs) == 2
     for ref in refs:
         assert "one version" in anna.run("erase", ref, "--yes").stderr

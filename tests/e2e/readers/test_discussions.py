@@ -130,3 +130,26 @@ def test_a_block_hides_his_kept_note_and_leaves_the_question_solved(people):
     said(anna, "erase", question, "--yes")
     settle(60)
     assert not reads(carl, "nettle")
+
+
+def test_earlier_readers_keep_the_discussion_when_a_reader_is_added(people):
+    anna, ben, carl = people
+    link(anna, carl)
+    old = anna.publish(KILN, "--to", "Ben")
+    settle()
+    comment(ben, old, "That cracks stoneware.")
+    said(anna, "move", old, "--to", "Ben,Carl", "--yes")
+    item = carl.pkn("show", "Kiln")["item"]
+    for person in anna, ben:
+        assert "stoneware" in said(person, "show", item) and "stoneware" in screens(person, f"/items/{item}")
+        assert "delet" not in said(person, "show", item) + said(person, "history", item)
+    assert "stoneware" not in said(carl, "show", item) + screens(carl, f"/items/{item}")
+    [address] = read_view(anna, f"/items/{item}").xpath("//a[.='Earlier versions']/@href")
+    first_version = read_view(anna, address).xpath("//ol[contains(@class, 'versions')]//div/a/@href")[-1]
+    assert "Fire it slowly" in screens(anna, first_version)
+
+    said(anna, "trash", "add", item, "--yes")
+    for ref in old, item:
+        assert "stoneware" not in ben.run("show", ref).stdout
+    said(anna, "trash", "restore", item, "--yes")
+    assert comments(ben, item, "comments_before_trash") == ["That cracks stoneware."]

@@ -76,6 +76,7 @@ class AssistantReader:
                 backlink_count=incoming.count,
                 cuttings=incoming.cuttings,
                 annexes=incoming.annexes,
+                comments_before_trash=(),
                 linked=tuple(target for target in detail.linked if is_visible(target.id)),
                 cut_from=origin if origin and is_visible(origin.id) else None,
                 attached_to=parent if parent and is_visible(parent.id) else None,

@@ -447,6 +447,8 @@ def _describe_suggestions(
 
 def audience_with_members(people: PeopleView, audience: str) -> str:
     name = describe_audience(people, audience)
+    if blocked := people.addressees(audience) & people.blocked:
+        return f"{name} (not for {_format_names(people, blocked)} while blocked)"
     members = _format_names(people, people.readers(audience))
     return name if members in ("", name) or people.reader_set(audience) else f"{name} ({members})"
 

@@ -3,18 +3,19 @@
 import sqlite3
 from collections.abc import Collection, Sequence
 
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.paths import TOP, path_problem, trail
-from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.records.places import Placement, read_placement
+from pkn_protocol.records.places import Placement
 from pknd.items.deleting.erasing_words import WordSearchResult, circle_items, search_texts
 from pknd.items.deleting.words import WordMatcher
 from pknd.items.editing.filing import FolderChanges
 from pknd.social.circles.teams.earlier_teams import is_of_earlier_team
-from pknd.storage.store.records.folders.folder_settings import folder_setting_of, split_path
+from pknd.storage.store.records.folders.folder_settings import (
+    folder_setting_of,
+    split_path,
+    stated_placements,
+)
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 
 _MAX_LISTED_NAMES = 20
 
@@ -65,11 +66,8 @@ def _folders_of(states: Sequence[ItemState]) -> set[str]:
 
 def warn_of_folder_names(db: sqlite3.Connection, circle: str, words: WordMatcher) -> list[str]:
     """Warn about the records with a folder's present or former name or title, which no erasure deletes."""
-    query = f"SELECT block FROM record WHERE audience = ? AND understood AND kind IN (?, {ITEM_KIND_LIST})"  # noqa: S608
     folders = set()
-    for (block,) in db.execute(query, (circle, PLACE)):
-        record = decode_stored(block)
-        placement = Placement(path=body_of(record).path) if record.is_item else read_placement(record)
+    for placement in stated_placements(db, circle):
         if words.matches_any(placement.path, placement.folder, placement.title):
             folders.add(words.erase_from(placement.path or placement.folder or ""))
     return [

@@ -37,6 +37,8 @@ from pknd.storage.store.records.lookup import StoredRecord, stored_versions
 
 _MAX_NAME_BYTES = 64
 """The room for a writer's name in a note's title."""
+_FOLDER = "/saved-histories"
+"""One folder takes all these notes, so that they do not crowd the user's own."""
 _INTRO = "The history of [this item](pkn:{}) before its readers changed."
 _FORMER_INTRO = "From the time before [it](pkn:{}) got other readers."
 
@@ -142,7 +144,7 @@ def _draft_notes(
     }
     parsed_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
     return [
-        UnsignedVersion(parsed_text, PRIVATE, is_rescued=True)
+        UnsignedVersion(parsed_text, PRIVATE, is_rescued=True).with_fields(path=_FOLDER)
         for parsed_text in parsed_texts
         if parsed_text.text not in saved_texts
     ]

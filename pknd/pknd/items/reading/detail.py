@@ -24,6 +24,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original_error
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.discussion.comment_lists import CommentList
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.audience_changes import current_item_id, replacement_of
 from pknd.storage.store.records.items.own_trash import items_before_trash
@@ -136,7 +137,7 @@ def detail_of(
             comment
             for old in reversed(items_before_trash(db, record.item_id))
             for comment in describe_comments(
-                db, remarks_on(db, old, now=now).comments, view, versions=VersionIds(db, old), files=files
+                db, CommentList(db, old, now=now).list_all(), view, versions=VersionIds(db, old), files=files
             )
         ),
         in_own_trash=present_state.is_in_own_trash,

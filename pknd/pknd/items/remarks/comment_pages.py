@@ -47,9 +47,7 @@ def read_comment_page(
     if not (count := comment_list.count()):
         return CommentPage((), 0, ())
     comments = (
-        comment_list.read_page((page - 1) * PAGE_LENGTH, PAGE_LENGTH)
-        if page
-        else comment_list.list_since(-(2**63), count)
+        comment_list.read_page((page - 1) * PAGE_LENGTH, PAGE_LENGTH) if page else comment_list.list_all()
     )
     suggestions = [
         comment for comment in comment_list.with_patches() if getattr(comment.record.body, "patch", None)

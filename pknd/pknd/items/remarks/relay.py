@@ -25,6 +25,7 @@ from pknd.storage.store.records.admission.relayed import (
     remarks_to_relay,
     supporting_records,
 )
+from pknd.storage.store.records.sync.marks import forget_own_deletion
 
 _BATCH_SIZE = 16
 """Number of comments and ratings forwarded in one transaction. Such a transaction takes about 10 ms."""
@@ -72,6 +73,7 @@ class RemarkRelay:
             record = sign_draft(self._env, retraction_draft(outdated_relay.audience, outdated_relay.id))
             if not (outcome := checks.store(record, use_older_keys=True)).removed_count:
                 raise RuntimeError(f"a passed-on remark was not removed: {outcome.status}")
+            forget_own_deletion(db, record.id)
         return checks.to_announce
 
     def _store_forwarded_remark(

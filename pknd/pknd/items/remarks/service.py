@@ -601,6 +601,8 @@ class RemarkService:
             ]
             readers = join_with_and(others) if others else "the page's readers"
             text = f"{view.label(author)} gets it, and passes it on with your name to {readers}"
+            if getattr(record.body, "encloses", None):
+                text = f"{view.label(author)} shows your name and answer to {readers}, without the note"
             warnings.append(Notice(text, code=NoticeCode.PASSED_ON))
         if record.kind != "retraction" and not unchanged:
             read_as = target.record if is_relayed_by_author else record

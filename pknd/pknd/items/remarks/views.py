@@ -145,6 +145,9 @@ def with_remark_details(
                 db, load_versions(db, [suggestion.record.id]), view, versions=suggestion.base
             )
             detail = replace(detail, comments=tuple(dict.fromkeys((*suggestion_comments, *detail.comments))))
+        shown_ids = {comment.id for comment in detail.comments}
+        earlier = tuple(comment for comment in detail.comments_before_trash if comment.id not in shown_ids)
+        detail = replace(detail, comments_before_trash=earlier)
     mentioned_people = {
         person
         for stored in shown_versions
@@ -157,7 +160,9 @@ def with_remark_details(
     speaker = speaker_of(db, version)
     kept_by, carrier = keeper_and_carrier(db, view, version)
     blocked_readers = describe_blocked_readers(view, version.audience, state.owner or version.author)
-    other_readers = (describe_other_readers(db, view, version, sent_copies), *blocked_readers)
+    other_readers: Sequence[str] = (describe_other_readers(db, view, version, sent_copies), *blocked_readers)
+    if detail.in_own_trash:
+        other_readers = blocked_readers = ()
     return replace(
         detail,
         conversation=describe_conversation(db, view, read_side(db, state.item)) if is_question else None,

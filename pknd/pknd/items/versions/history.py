@@ -54,7 +54,7 @@ def read_history(
         describe_version(db, stored, number, state_of(db, old), view)
         for old in (items_before_trash(db, item) if is_last_page else ())
         for number, stored in numbered_versions(db, old)
-        if not is_move_notice(stored.record)
+        if not (is_move_notice(stored.record) or is_concealed(db, stored))
     )
     return History(cid_text(item), tuple(descriptions), total - len(concealed), tuple(before_trash))
 

@@ -67,7 +67,7 @@ class ReadershipReports:
 
     async def of_item(self, item: ItemDetail) -> Readership | None:
         """List the readers of the shown version, if the user wrote it and any are known."""
-        if item.trust is not Trust.SELF or item.audience == "private":
+        if item.trust is not Trust.SELF or item.audience == "private" or item.in_own_trash:
             return None
         view = self._people.view
         online = self._network.connected_authors()

@@ -37,7 +37,7 @@ async def begin_events(request: web.Request) -> web.StreamResponse:
 async def send_changes(request: web.Request, read_digest: Callable[[], Awaitable[str]]) -> web.StreamResponse:
     """Stream a hash of a view's data as server-sent events: once at the start, and then at each change."""
     wakeup = request.app[CONTEXT].changes.wakeup(*VIEW_TOPICS)
-    # An item that is gone gets an error status here, and the browser stops asking.
+    # A view that cannot be read gets an error status here, and the browser stops asking.
     digest = await read_digest()
     sent_digest = None
     response = await begin_events(request)

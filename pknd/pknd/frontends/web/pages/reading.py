@@ -234,6 +234,7 @@ def _hash_item_view_parts(context: WebContext, item: ItemDetail) -> tuple[str, s
         + digest(
             (item.recordings, item.transcripts, len(item.spoken), item.passing, item.sent_copies, item.origin)
         )
+        + digest(item.trashed)
         + digest([(linked.id, linked.title) for linked in item.backlinks]),
     )
 
@@ -244,7 +245,12 @@ async def _stream_item_changes(request: web.Request) -> web.StreamResponse:
     page = requested_page(request)
 
     async def read_digest() -> str:
-        detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
+        try:
+            detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
+        except DomainError as error:
+            if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
+                raise
+            return "gone"
         context = request.app[CONTEXT]
         delivery_stages = await context.network.deliveries.stages_of_page(detail)
         readership = await context.network.readership.of_item(detail)

@@ -145,9 +145,21 @@ onView((signal) => {
     }
     if (left) waiting = setTimeout(take, AGAIN_MS, view);
   };
+  // The item's text must leave the screen, but not the user's own words.
+  const showGone = () => {
+    const typed = typedIn(followed);
+    if (!typed.length) return location.reload();
+    const words = "This page has gone. Copy what you have typed, since it cannot be sent.";
+    const notice = Object.assign(document.createElement("div"), { id: "gone", className: "away first" });
+    notice.append(Object.assign(document.createElement("p"), { textContent: words }), ...typed);
+    followed.replaceChildren(notice);
+    for (const control of document.querySelectorAll("#actions, .readers")) control.remove();
+    announce(words);
+  };
   const changed = async ({ data }) => {
     if (signal.aborted || data === followed.dataset.digest) return;
     followed.dataset.digest = data;
+    if (data === "gone") return showGone();
     const mine = ++asked;
     const text = await textAt(address);
     if (mine !== asked) return;

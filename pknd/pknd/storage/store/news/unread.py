@@ -26,6 +26,7 @@ from pkn_protocol.control.news import (
 )
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.referrals import CLOSED
 from pkn_protocol.search.news import NewsPiece
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import (
@@ -128,6 +129,10 @@ _SHOULD_REPORT_NEWS_SQL = (
     f" AND NOT ({_IS_PUBLICATION_OR_EDIT_SQL} AND record.head AND EXISTS"
     " (SELECT 1 FROM news AS too CROSS JOIN record AS one ON one.rowid = too.record"
     " WHERE too.about = record.item AND too.reason = 'mention' AND one.kind <> 'comment'))"
+    # Nobody waits for the answer to a question that was closed before it arrived.
+    f" AND NOT ({_IS_QUESTION} AND EXISTS (SELECT 1 FROM record AS one INDEXED BY record_marked"
+    f" WHERE one.item = record.item AND one.author = record.author AND one.mark = '{CLOSED}'"
+    " AND one.shown AND one.time < record.received))"
 )
 
 

@@ -108,10 +108,9 @@ class CommentList:
         )
         return list(self._select(None, f"rowid IN ({rowids_query})", id=cid))
 
-    def list_since(self, time: int, limit: int) -> list[StoredRecord]:
-        """List the comments written at or after `time`, oldest first."""
-        condition = "time >= :time ORDER BY time, id LIMIT :most"
-        return list(self._select("record_comment", condition, time=time, most=limit))
+    def list_all(self) -> list[StoredRecord]:
+        """List the comments, oldest first."""
+        return list(self._select("record_comment", "1 ORDER BY time, id"))
 
     def with_patches(self) -> list[StoredRecord]:
         """List the comments that suggest a change, oldest first."""

@@ -5,12 +5,15 @@ needs undoing when such a record is pending or deleted.
 """
 
 import sqlite3
+from collections.abc import Iterator
 from typing import NamedTuple
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
-from pkn_protocol.records.places import read_placement
+from pkn_protocol.records.places import KIND, Placement, read_placement
 from pkn_protocol.records.rosters import name_in
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 from pknd.storage.store.settings import OWNER_SQL
 
 OWN_TREE = "private"
@@ -69,6 +72,14 @@ def subfolder_settings(
 def folder_setting_of(db: sqlite3.Connection, tree: str | None, path: str) -> FolderSetting:
     parent, name = split_path(path)
     return subfolder_settings(db, tree, parent, name).get(name, FolderSetting())
+
+
+def stated_placements(db: sqlite3.Connection, circle: str) -> Iterator[Placement]:
+    """Yield what each version and `place` record of a circle says about folders, also if it is outdated."""
+    query = f"SELECT block FROM record WHERE audience = ? AND understood AND kind IN (?, {ITEM_KIND_LIST})"  # noqa: S608
+    for (block,) in db.execute(query, (circle, KIND)):
+        record = decode_stored(block)
+        yield Placement(path=body_of(record).path) if record.is_item else read_placement(record)
 
 
 def split_path(path: str) -> tuple[str, str]:

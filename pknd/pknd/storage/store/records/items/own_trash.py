@@ -7,6 +7,7 @@ from pkn_protocol.pages.state import ItemState, Trash
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.items.audience_changes import earlier_items
+from pknd.storage.store.records.items.hidden_trash import is_hidden_trash
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import backlinks, decode_stored
 from pknd.storage.store.settings import OWNER_SQL
@@ -75,7 +76,7 @@ def last_restoration_sql(item: str) -> str:
 
 
 def items_before_trash(db: sqlite3.Connection, item: Cid) -> list[Cid]:
-    """List the items that hold a restored item's versions and comments from before its deletion."""
-    states = (state_of(db, old) for old in earlier_items(db, item))
-    withdrawn = sorted((old for old in states if old.is_withdrawn), key=lambda old: -old.created_at)
-    return [old.item for old in withdrawn]
+    """List the items that hold the versions and comments from before an item got its id, newest first."""
+    states = (state_of(db, old) for old in earlier_items(db, item) if not is_hidden_trash(db, old))
+    shown = (old for old in states if old.owner is not None and not old.ended)
+    return [old.item for old in sorted(shown, key=lambda old: -old.created_at)]

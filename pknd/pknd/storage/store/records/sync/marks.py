@@ -143,6 +143,12 @@ def own_deletions(db: sqlite3.Connection, *, since: int) -> list[OwnDeletion]:
     return [OwnDeletion(*row) for row in rows]
 
 
+def forget_own_deletion(db: sqlite3.Connection, retraction: Cid) -> None:
+    """Leave a retraction out of `own_deletions`, since it deletes nothing that the user wrote."""
+    query = "DELETE FROM own_deletion WHERE record = (SELECT rowid FROM record WHERE id = ?)"
+    db.execute(query, (retraction,))
+
+
 def _pack(values: frozenset[bytes]) -> bytes:
     """Join short byte strings, each after a byte with its length."""
     return b"".join(bytes([len(value)]) + value for value in sorted(values))
