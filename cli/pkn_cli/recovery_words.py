@@ -71,8 +71,8 @@ def call_with_backup_secret(send: Callable[[str], JsonObject]) -> JsonObject:
         try:
             return send(secret)
         except Failure as failure:
-            if failure.code == "secret-needed" and not secret:
-                has_passphrase = "passphrase" in failure.message
+            if failure.code in ("secret-needed", "passphrase-needed") and not secret:
+                has_passphrase = failure.code == "passphrase-needed"
             elif failure.code != "wrong-words" or not can_ask():
                 raise
             if can_ask():

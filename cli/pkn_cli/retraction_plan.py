@@ -19,6 +19,7 @@ from pkn_cli.work import run_with_progress
 from pkn_protocol.control.losses import INSIDE_WORDS, WordHit
 from pkn_protocol.control.work import (
     RETRACT_ALL,
+    RETRACTED,
     AttachmentOutcome,
     FormerReader,
     RetractRequest,
@@ -34,7 +35,7 @@ def plan_retraction(app: App, request: RetractRequest) -> RetractSummary:
     return read(RetractSummary, run_with_progress(app, RETRACT_ALL, dry_run_request, "finding the items"))
 
 
-def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
+def retraction_plan_lines(plan: RetractSummary, request: RetractRequest) -> Iterator[str]:
     """Yield the titles of the first few items, then their audiences, notes and warnings."""
     listed_count = len(plan.items) if len(plan.items) <= _MAX_TITLES + 1 else _MAX_TITLES
     if any(item.hits for item in plan.items):
@@ -49,6 +50,18 @@ def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
         yield sanitized(note if len(plan.items) == 1 else f"{count(number, 'item')}: {note}")
     yield from map(sanitized, plan.warnings)
     yield from attachment_lines(plan.attachments)
+    yield from finality_lines(plan, request)
+
+
+def finality_lines(plan: RetractSummary, request: RetractRequest) -> Iterator[str]:
+    """Say what `pkn retract` deletes for good, since it puts other items into the trash."""
+    final = [item for item in plan.items if item.act == RETRACTED]
+    if final and not (request.erases or request.moved):
+        line = f"{count(len(final), 'item')} will be deleted for good"
+        has_trash = any(item.skips_trash for item in final)
+        yield (
+            f"{line}; {typed('trash add')} puts a team's items into its trash instead" if has_trash else line
+        )
 
 
 def erased_word_lines(summary: RetractSummary) -> Iterator[str]:
@@ -116,15 +129,16 @@ def print_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
 
 
 def print_trashed_items(
-    app: App, items: list[str], *, is_erased: bool = False, erase_command: str = ""
+    app: App, items: list[str], *, is_erased: bool = False, erase_command: str = "", restore_command: str = ""
 ) -> None:
-    """Report the items that went into the trash. `erase_command` erases them all, if they are many."""
+    """Report the items that went into the trash. The two commands act on them all, if they are many."""
     are_many = len(items) > _MAX_TITLES
     for label in [count(len(items), "item")] if are_many else [f"{item_ref(item)} " for item in items]:
         app.say(f"{label} put into the trash")
     if items:
         refs = ["ITEM"] if are_many else [item_ref(item) for item in items]
-        app.advise("restore", f"to bring it back: {typed('trash restore {}', refs)}")
+        command = restore_command if are_many and restore_command else typed("trash restore {}", refs)
+        app.advise("restore", f"to bring it back: {command}")
         if not is_erased:
             command = erase_command if are_many and erase_command else typed("erase {}", refs)
             app.advise("erase", f"to erase it: {command}")

@@ -23,7 +23,13 @@ from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.items import ITEM, ShowOptions
 from pkn_protocol.control.references import without_address
-from pkn_protocol.control.selections import CHANGE_SELECTION, SelectionChanged, SelectionRequest
+from pkn_protocol.control.selections import (
+    CHANGE_SELECTION,
+    RESTORE_SELECTION,
+    RestoreSelectionRequest,
+    SelectionChanged,
+    SelectionRequest,
+)
 from pkn_protocol.text.encodings import decode_text
 from pkn_system import system
 
@@ -127,6 +133,24 @@ def change_selection(app: App, request: SelectionRequest, outcome: str) -> None:
     print_summary(app, reply, outcome, was_asked=should_ask)
     if request.audience is not None:
         note_deletions(app)
+
+
+def restore_selection(app: App, request: RestoreSelectionRequest) -> None:
+    """Show what would leave the trash, ask once, restore it and summarise that."""
+    should_ask = not (request.confirmed or request.dry_run) and can_ask()
+    if request.dry_run or should_ask:
+        reply = run_with_progress(app, RESTORE_SELECTION, replace(request, dry_run=True), "planning")
+        plan = read(SelectionChanged, reply)
+        if not plan.changed:
+            print_summary(app, reply, "restored", was_asked=False)
+            return
+        print_plan(app, reply, dry_run=request.dry_run)
+        if request.dry_run:
+            return
+        confirm("Go on?", otherwise="nothing was restored")
+        request = replace(request, confirmed=True, shown=plan.shown)
+    reply = run_with_progress(app, RESTORE_SELECTION, request, "restoring")
+    print_summary(app, reply, "restored", was_asked=should_ask)
 
 
 def ask_to_go_on(

@@ -25,9 +25,9 @@ from pkn_protocol.control.work import RetractRequest
 def retract(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -> None:
     """Delete your own items and comments.
 
-    Outside teams, an item goes into your trash for 30 days, and its readers lose it at once. pkn trash
-    restore brings it back, and pkn erase deletes it for good. A comment is deleted for good, and so is a
-    team's item that you alone wrote. The command asks first; without a terminal it needs --yes.
+    Outside teams, an item goes into your trash, and its readers lose sight of it at once. pkn trash restore
+    brings it back. A comment is deleted for good, and so is a team's item that you alone wrote; pkn trash add
+    puts that into the team's trash instead. The command asks first; without a terminal it needs --yes.
 
     A file or folder stands for all items that came from it, even if it no longer exists. The files themselves
     stay, and later imports leave them out. - reads references from standard input, and --filter selects among

@@ -212,7 +212,8 @@ def _state_lines(item: ItemDetail) -> Iterator[str]:
         yield from _wrap_to_terminal("moved to other readers" if item.ended == "moved" else "erased for good")
     elif item.trashed is not None:
         trashed_by_text = "" if item.trashed_by is None else f" by {name_of(item.trashed_by)}"
-        fate = "; only you can read it, and it is erased after 30 days" if item.in_own_trash else ""
+        fate = "; only you can read it" if item.in_own_trash else ""
+        fate += f", and it is erased after {format_date(item.erased_after)}" if item.erased_after else ""
         fate = "; its file is gone, and it returns with the file" if item.waits_for_file else fate
         yield from _wrap_to_terminal(f"moved to the trash{trashed_by_text}, {ago(item.trashed)}{fate}")
     if item.size and not item.have_payload:

@@ -168,15 +168,18 @@ class _BundleWriter:
         for scope in self._scopes:
             for grant in latest_grants(db, self._env.keys.author, scope):
                 self._write_record(grant.id, grant.block)
-        retractions = db.execute(
+        # Public retractions are standing records. A restore must come along with the trashing that it undoes.
+        deletions = db.execute(
             "SELECT outside.id, outside.block, outside.scope FROM record AS opened JOIN record AS outside"
             " ON outside.inner = opened.rowid WHERE opened.kind IN ('retraction', 'place')"
-            " AND (opened.kind = 'retraction' OR opened.sets_trash) AND opened.author = ?"
-            " AND NOT opened.past",
+            " AND opened.author = ?1 AND (opened.kind = 'retraction' OR opened.sets_trash)"
+            " AND NOT opened.past"
+            " UNION ALL SELECT id, block, scope FROM record"
+            " WHERE kind = 'place' AND author = ?1 AND +wire AND sets_trash AND NOT past",
             (self._env.keys.author,),
         )
-        for cid, block, scope in retractions:
-            if scope in self._scopes:
+        for cid, block, scope in deletions:
+            if not scope or scope in self._scopes:
                 self._write_record(cid, block)
 
     def add_items(self, rows: Sequence[int], content_rows: Sequence[int]) -> None:

@@ -66,6 +66,7 @@ from pknd.storage.store.sources.source_files import (
     has_sources,
     retracted_fingerprints,
     source_at,
+    trashed_sources,
     was_any_retracted,
     was_retracted,
 )
@@ -103,6 +104,12 @@ class FileScanner:
         self._retracted: FingerprintIndex[bool] | None = None
         if not request.again and was_any_retracted(db):
             self._retracted = FingerprintIndex((text, True) for text in retracted_fingerprints(db))
+        self._trashed_sources = {
+            source.path: replace(source, gone=state_of(db, source.item).trash.time)
+            for source in (trashed_sources(db) if request.again else ())
+            if not source.gone
+        }
+        """The files that the user wants again. Their items leave the trash as those of returning files do."""
         self._withdrawn: Collection[tuple[str | None, str]] = ()
         """The (file name, title) of each item that an upload must not give back to its earlier readers."""
         if request.audience and request.audience != PRIVATE and scan.is_upload:
@@ -235,6 +242,7 @@ class FileScanner:
     ) -> None:
         scan = self._scan
         source, export_match = self.matcher.match(db, files, read, has_any_source=has_any_source)
+        source = source or self._trashed_sources.get(read.file.path)
         if copy is not None and source is not None and source.item == copy.protected_item:
             source = None
         if source is not None and is_mail_file(read.parsed):

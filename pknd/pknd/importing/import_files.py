@@ -190,7 +190,7 @@ class Importer:
             yield summary
             return
         if plan.returning and not has_restored:
-            await self.pruner.restore(plan.returning)
+            await self.pruner.restore(plan.returning, request.audience if request.again else None)
             return
         async with aclosing(apply_plan(job, read, matched, plan)) as writing:
             while isinstance(applied := await anext(writing), Progress):

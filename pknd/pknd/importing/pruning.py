@@ -1,6 +1,7 @@
 """Items whose files are gone: they go into the trash, and return with their files."""
 
 import sqlite3
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -10,7 +11,7 @@ from pkn_protocol.control.readers import RestoreRequest
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import FailedFile, GoneFile
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.places import Placement
 from pkn_protocol.values import value_class
 from pknd.base import log
@@ -47,6 +48,14 @@ def describe_gone(db: sqlite3.Connection, sources: Iterable[Source]) -> tuple[Go
         )
         for source in sources
     )
+
+
+def returns_from_trash(db: sqlite3.Connection, source: Source | None) -> bool:
+    """Tell whether a file's item has to leave the trash before the file can be imported."""
+    if source is None or not source.gone:
+        return False
+    state = state_of(db, source.item)
+    return state.waits_for_file or state.is_in_own_trash
 
 
 class Pruner:
@@ -112,16 +121,21 @@ class Pruner:
         )
         return replace(plan, new_audience=PRIVATE if is_wider else plan.audience, to_trash=False)
 
-    async def restore(self, plans: Collection[FilePlan]) -> None:
-        """Bring back the items of files that have returned."""
-        store = self._env.store
-        for is_private in (False, True):
+    async def restore(self, plans: Collection[FilePlan], named_audience: str | None) -> None:
+        """Bring back the items of returning files. `named_audience` has the readers whom the user named."""
+        items_by_audience = defaultdict[str | None, list[Cid]](list)
+        for plan in plans:
             # Its former readers must not get an item for a moment, if its file now names others.
-            items = [plan.source.item for plan in plans if plan.source and bool(plan.left) == is_private]
-            states = [await store.read(partial(state_of, item=item)) for item in items]
+            new_audience = plan.audience if plan.audience == named_audience else PRIVATE
+            items_by_audience[new_audience if plan.left else None] += (
+                [plan.source.item] if plan.source else []
+            )
+        for audience, items in items_by_audience.items():
+            states = [await self._env.store.read(partial(state_of, item=item)) for item in items]
             # A note's copy is to link to the copies of its pictures.
-            states.sort(key=lambda state: state.kind != "file")
-            request = RestoreRequest(private=is_private, confirmed=True)
-            async for step in self._restorer.restore_many([state.item for state in states], request):
+            items = [state.item for state in sorted(states, key=lambda state: state.kind != "file")]
+            async for step in self._restorer.restore_many(
+                items, RestoreRequest(confirmed=True), audience=audience
+            ):
                 if isinstance(step, UnmovedItem):
                     log.event("trash.not_restored", LogLevel.WARNING, item=step.id)

@@ -170,7 +170,7 @@ class ItemServices:
         self.audience_changer = AudienceChanger(env, self.publisher, self.service, self.service.deleting)
         folders = self.collections.folders
         self.trasher = Trasher(env, self.service, folders)
-        self.restorer = Restorer(env, self._people, self.service, folders, self.audience_changer)
+        self.restorer = Restorer(env, self._people, self.service, folders, self.audience_changer, self.tagger)
         self._trash_expiry = TrashExpiry(
             env, self.service, self.restorer, lambda: bool(self._network.clocks.agreeing_devices())
         )

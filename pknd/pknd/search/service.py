@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.query import (
     DEFAULT_TIMEOUT_MS,
     ENOUGH_MS,
@@ -29,6 +30,7 @@ from pkn_protocol.search.typed_query import TypedQuery
 from pkn_protocol.search.weak_hits import words_missing_in_all
 from pknd.base.services import QueryUpdate
 from pknd.items.reading.summaries import SourceDevices
+from pknd.items.reading.trash import count_trashed_matches
 from pknd.network.channel.connection import Connection, slowest_rtt_seconds
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
@@ -374,6 +376,10 @@ class Queries:
         result = replace(result, askable=run.recipients.askable_audiences(), scope=run.request.scope)
         if not result.has_good_hit():
             result = replace(result, past_notices=run.recipients.past_notices())
+        if (not result.hits or result.corrected) and run.state.filters.private_items is PrivateItems.ALL:
+            view, query, filters = self._people.view, run.state.query, run.state.filters
+            matches = await self._env.store.read(lambda db: count_trashed_matches(db, view, query, filters))
+            result = replace(result, trash_matches=matches)
         if run.request.scope is Scope.LOCAL:
             return result
         return run.recipients.add_peer_report(result, run.fan_out, run.state)

@@ -1,4 +1,4 @@
-"""The things that can be done to a selection: a change of folder, of tags or of readers."""
+"""The things that can be done to a selection: a change of folder, of tags or of readers, or a restore."""
 
 from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
@@ -9,9 +9,10 @@ from functools import partial
 from pkn_protocol.amounts import count
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.readers import ReadersRequest, RestoreRequest
 from pkn_protocol.control.remarks import TagRequest
 from pkn_protocol.control.selections import SelectionChanged, SelectionRequest
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
@@ -25,6 +26,7 @@ from pknd.items.wiring import ItemServices
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.records.items.audience_changes import current_item_ids
 from pknd.storage.store.store import Store
 
 _ENDING_ERRORS = (ErrorCode.NO_ROOM, ErrorCode.UNCONFIRMED)
@@ -42,6 +44,8 @@ def explain_refusal(state: ItemState, error: DomainError) -> UnmovedItem:
 
 class Act(ABC):
     """One run of an act. `prepare`, `plan` and `describe` change nothing."""
+
+    takes_trashed = False
 
     def __init__(self) -> None:
         self.new_ids: dict[Cid, Cid] = {}
@@ -86,6 +90,38 @@ class FolderAct(Act):
 
     def apply(self, states: Sequence[ItemState]) -> AsyncGenerator[Progress | UnmovedItem]:
         return move_to_folders(self._store, self._publisher, {state.item: self._folder for state in states})
+
+
+class RestoreAct(Act):
+    takes_trashed = True
+
+    def __init__(self, store: Store, items: ItemServices, request: RestoreRequest) -> None:
+        super().__init__()
+        self._store = store
+        self._restorer = items.restorer
+        self._request = request
+
+    async def plan(self, state: ItemState) -> bool:
+        if state.is_trashed:
+            self._restorer.check(state, self._request)
+        return state.is_trashed
+
+    async def describe(self, states: Sequence[ItemState]) -> SelectionChanged:
+        items = [] if self._request.private else [state.item for state in states]
+        readers = await self._restorer.describe_readers(items)
+        return SelectionChanged((f"{count(len(states), 'item')} will leave the trash", *readers))
+
+    async def apply(self, states: Sequence[ItemState]) -> AsyncGenerator[Progress | UnmovedItem]:
+        items = [state.item for state in states]
+        if not (self._request.confirmed or self._request.private) and await self._restorer.describe_readers(
+            items
+        ):
+            problem = "their readers would get these items again"
+            raise DomainError(ErrorCode.WIDENS, problem, NextStep(Step.CONFIRM_READERS))
+        async with aclosing(self._restorer.restore_many(items, self._request)) as steps:
+            async for step in steps:
+                yield step
+        self.new_ids = await self._store.read(partial(current_item_ids, items=items))
 
 
 class TagAct(Act):

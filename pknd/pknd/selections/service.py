@@ -7,13 +7,21 @@ from contextlib import aclosing
 from dataclasses import replace
 from functools import partial
 from hashlib import blake2b
+from pathlib import Path
 
 from pkn_protocol.amounts import count
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.filters import Filters
-from pkn_protocol.control.selections import RenameTagRequest, SelectedItem, SelectionChanged, SelectionRequest
-from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
+from pkn_protocol.control.readers import RestoreRequest
+from pkn_protocol.control.selections import (
+    RenameTagRequest,
+    RestoreSelectionRequest,
+    SelectedItem,
+    SelectionChanged,
+    SelectionRequest,
+)
+from pkn_protocol.control.work import DeletionMode, Progress, RetractRequest, RetractSummary
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
@@ -22,23 +30,26 @@ from pknd.formats.capture.fields.tags import clean_tag
 from pknd.items.editing.filing import CLOCK_AHEAD_REASON, reason_not_movable, save_folder_settings
 from pknd.items.publishing.consent import current_consent
 from pknd.items.reading.filters import resolve_filters
+from pknd.items.reading.trash import select_trashed
 from pknd.items.references import find_item, find_record, is_in_trash
 from pknd.items.sources.renamed_tags import draft_renaming
 from pknd.items.versions.editors import is_own
 from pknd.items.wiring import ItemServices
-from pknd.selections.acts import Act, FolderAct, ReadersAct, RenameAct, TagAct, explain_refusal
+from pknd.selections.acts import Act, FolderAct, ReadersAct, RenameAct, RestoreAct, TagAct, explain_refusal
+from pknd.selections.trashed import find_trashed
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_item_rows, list_items
+from pknd.storage.store.sources.canonical_paths import canonical_path
 
 _MAX_ITEMS = 100_000
 """The most items that a filter may select, since their plans are kept in memory."""
 
 
 class Selections:
-    """Service that moves, shares, tags or deletes many items."""
+    """Service that moves, shares, tags, deletes or restores many items."""
 
     def __init__(self, env: Environment, items: ItemServices, folder_readers: FolderReaders) -> None:
         self._env = env
@@ -50,6 +61,27 @@ class Selections:
         act = self._choose_act(request)
         states = await self._select(request.items, request.conditions)
         async with aclosing(self._run(act, states, request)) as steps:
+            async for step in steps:
+                yield step
+
+    async def restore(self, request: RestoreSelectionRequest) -> AsyncGenerator[Progress | SelectionChanged]:
+        """Bring a selection back from the trash, as `change` carries out an act."""
+        store = self._env.store
+        _check_filters(request.items, request.conditions)
+        paths = await asyncio.to_thread(lambda: [canonical_path(Path(path)) for path in request.paths])
+        find = partial(
+            find_trashed,
+            people=self._items.publisher.people,
+            request=request,
+            paths=paths,
+            now=self._env.now(),
+        )
+        states = await self._read_states(find)
+        act = RestoreAct(
+            store, self._items, RestoreRequest(confirmed=request.confirmed, private=request.private)
+        )
+        options = SelectionRequest(request.items, dry_run=request.dry_run, shown=request.shown)
+        async with aclosing(self._run(act, states, options)) as steps:
             async for step in steps:
                 yield step
 
@@ -87,7 +119,7 @@ class Selections:
         for done_count, state in enumerate(states):
             yield Progress(done_count, len(states), "planning")
             try:
-                if state.is_trashed:
+                if state.is_trashed and not act.takes_trashed:
                     raise DomainError(ErrorCode.CONFLICT, "it is in the trash")
                 if await act.plan(state):
                     to_change.append(state)
@@ -131,7 +163,7 @@ class Selections:
             ids = tuple(
                 cid_text(state.item)
                 for state in states
-                if (is_own(state, people.me) or (request.trash and state.circle))
+                if (is_own(state, people.me) or (request.mode is DeletionMode.TRASH and state.circle))
                 and not reason_not_movable(state, people)
             )
             if others_count := len(states) - len(ids):
@@ -139,6 +171,18 @@ class Selections:
                     f"the filter also matches {count(others_count, 'item')} of others, left as before",
                 )
             request = replace(request, items=ids, conditions=())
+        elif request.from_trash:
+            own = await self._env.store.read(
+                lambda db: select_trashed(db, people, ItemFilter(), only_own=True)
+            )
+            named = set(request.items)
+            ids = tuple(ref for ref in map(cid_text, own) if ref in named or not named)
+            request = replace(request, items=ids, paths=(), last_import=False)
+        elif request.folder is not None:
+            plan = await self._items.collections.folders.plan_trash(request.circle, request.folder)
+            warnings = tuple(f"{item.title!r} stays: {item.reason}" for item in plan.staying)
+            ids = tuple(cid_text(state.item) for state in plan.to_trash)
+            request = replace(request, items=(*request.items, *ids), folder=None, circle=None)
         elif request.skips_deleted:
             refs = await self._env.store.read(lambda db: tuple(filter(partial(_is_live, db), request.items)))
             if deleted_count := len(request.items) - len(refs):
@@ -163,11 +207,7 @@ class Selections:
 
     async def _select(self, refs: Sequence[str], conditions: Sequence[str]) -> list[ItemState]:
         """Find the named items, or those that filters select, the oldest first."""
-        if refs and conditions:
-            raise DomainError(ErrorCode.BAD_REQUEST, "give either items or filters")
-        if not all(map(str.strip, conditions)):
-            # A script's unset variable must not select everything.
-            raise DomainError(ErrorCode.BAD_REQUEST, "a filter is empty, so nothing was changed")
+        _check_filters(refs, conditions)
 
         def find(db: sqlite3.Connection) -> list[StoredRecord]:
             if not conditions:
@@ -198,6 +238,14 @@ class Selections:
             return [state_of(db, item) for item in ids]
 
         return await asyncio.to_thread(self._env.store.read_blocking, read)
+
+
+def _check_filters(refs: Sequence[str], conditions: Sequence[str]) -> None:
+    if refs and conditions:
+        raise DomainError(ErrorCode.BAD_REQUEST, "give either items or filters")
+    if not all(map(str.strip, conditions)):
+        # A script's unset variable must not select everything.
+        raise DomainError(ErrorCode.BAD_REQUEST, "a filter is empty, so nothing was changed")
 
 
 def _is_live(db: sqlite3.Connection, ref: str) -> bool:

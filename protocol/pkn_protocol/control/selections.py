@@ -74,6 +74,29 @@ class SelectionChanged:
     warnings: tuple[str, ...] = ()
 
 
+@dataclass(frozen=True, slots=True)
+class RestoreSelectionRequest:
+    """A request to bring many items back from the trash.
+
+    It selects them by `items`, `paths`, `last_import`, `conditions`, or `folder` and `circle`, as a
+    `RetractRequest` does. `RestoreRequest` explains `private`, and `SelectionRequest` the rest.
+    """
+
+    items: tuple[str, ...] = ()
+    paths: tuple[str, ...] = ()
+    last_import: bool = False
+    conditions: tuple[str, ...] = ()
+    folder: str | None = None
+    circle: str | None = None
+    private: bool = False
+    dry_run: bool = False
+    confirmed: bool = False
+    shown: str | None = None
+
+
+RESTORE_SELECTION = Work(
+    "POST /v1/trash/restore", RestoreSelectionRequest, SelectionChanged, "Restore many items", large=True
+)
 CHANGE_SELECTION = Work(
     "POST /v1/selection", SelectionRequest, SelectionChanged, "Move, share or tag many items", large=True
 )

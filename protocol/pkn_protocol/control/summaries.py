@@ -69,6 +69,10 @@ class ItemSummary:
     trashed: int | None = field(default=None, kw_only=True)
     """The time at which the item was put into the trash. Only a list of the trash has this field."""
     trashed_by: Contributor | None = field(default=None, kw_only=True)
+    erased_after: int | None = field(default=None, kw_only=True)
+    """The time after which the user's own trash erases the item. It is null if the item stays there."""
+    waits_for_file: bool = field(default=False, kw_only=True)
+    """Whether the item is in a trash because its file is gone. It never expires there."""
     through: str | None = field(default=None, kw_only=True)
     """The name of the person who supplied this item, if its author is outside the user's trust horizon."""
     known_by: Contributor | None = field(default=None, kw_only=True)

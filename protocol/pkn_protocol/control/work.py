@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import field
+from enum import Enum, auto
 from typing import Any
 
 from pkn_protocol.control.deliveries import Undelivered
@@ -368,6 +369,23 @@ class ImportSummary:
     """The deleted files whose items went into the trash. The items of those in `gone` stay."""
 
 
+TRASH_DAYS = 30
+"""Time for which the user's own trash keeps an item."""
+
+
+class DeletionMode(Enum):
+    """How the user asks for an item to be deleted."""
+
+    TRASH = auto()
+    """Put it into the trash that it has, as `pkn trash add` does."""
+    RETRACT = auto()
+    """As `pkn retract` does: trash it outside teams or if others wrote on it, and else erase it."""
+    ERASE_OWN = auto()
+    """Delete the user's own work for good. This is the API's default."""
+    ERASE = auto()
+    """Delete other people's work for good too, as far as the user may."""
+
+
 @dataclass(frozen=True, slots=True)
 class RetractRequest:
     """A request to retract several items.
@@ -409,11 +427,24 @@ class RetractRequest:
     """Filters, as in `ListFilter`, which select the user's own items, and with `trash` a team's pages too."""
     skips_deleted: bool = False
     """Leave out the `items` that are deleted or in the trash already, so that a request can be repeated."""
+    folder: str | None = None
+    """A folder of the user's tree, or of that of `circle`, whose items are selected."""
+    from_trash: bool = False
+    """Select all that is in the user's own trash, or those of the `items` that still are."""
+
+    @property
+    def mode(self) -> DeletionMode:
+        """The meaning of the flags, which are booleans only because programs set them."""
+        if self.words is not None:
+            return DeletionMode.ERASE
+        if self.trash or self.archive:
+            return DeletionMode.TRASH if self.trash else DeletionMode.RETRACT
+        return DeletionMode.ERASE if self.others else DeletionMode.ERASE_OWN
 
     @property
     def erases(self) -> bool:
         """Whether the request is that of `pkn erase`, which skips the user's own trash."""
-        return not (self.archive or self.trash)
+        return self.mode in (DeletionMode.ERASE_OWN, DeletionMode.ERASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -455,6 +486,8 @@ class RetractedItem:
     """Sentences that tell the user what is deleted and what stays."""
     losses: Losses | None = None
     hits: tuple[WordHit, ...] = ()
+    skips_trash: bool = False
+    """Internal: whether it is deleted for good, although its team has a trash that would take it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,8 +12,6 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import MergePlan
 
 PAGE = "page"
-TRASH_DAYS = 30
-"""Time for which the owner's own trash keeps an item."""
 
 
 class Position(NamedTuple):

@@ -255,7 +255,7 @@ def test_its_file_stays_out_until_it_is_restored(anna, tmp_path, audience):
     anna.pkn("unfollow", str(folder))
     anna.pkn("retract", item, "--yes")
     anna.pkn("import", str(folder), "--again", "--yes")
-    assert (listed(anna), trash(anna)) == (["Hob", "Oven"], ["Oven"])
+    assert (listed(anna), trash(anna)) == (["Hob", "Oven"], [])
 
 
 @pytest.mark.parametrize("flags", [(), ("--private",)])

@@ -255,6 +255,57 @@ def test_a_picture_that_a_private_note_shows_too_returns_to_the_readers(anna, be
     assert seen(anna, "Diary")[-1] == seen(anna, item)[-1]
 
 
+def test_a_picture_returns_to_the_readers_after_a_private_note_has_taken_it_back(anna, bea, tmp_path):
+    item = publish_note(anna, tmp_path / "notes", "trusted")
+    [(picture, _)] = seen(anna, item)[-1]
+    diary = anna.publish(f"# Diary\n\n![](pkn:{picture})\n", "--to", "private")
+    for note in diary, item:
+        anna.pkn("trash", "add", note)
+    anna.pkn("trash", "restore", diary)
+    settle()
+    assert bea.run("show", picture).returncode
+    anna.pkn("trash", "restore", item, "--yes")
+    settle()
+    bea.pkn("get", seen(bea, item)[-1][0][0], "-o", str(tmp_path / "got.jpg"))
+
+
+def test_the_earlier_ids_of_a_picture_are_hidden_with_it(anna, bea, tmp_path):
+    item = publish_note(anna, tmp_path / "notes", "trusted")
+    [(picture, _)] = seen(anna, item)[-1]
+    anna.pkn("move", item, "--to", "public", "--yes")
+    settle()
+    for verb, is_hidden in ("add", True), ("restore", False):
+        anna.pkn("trash", verb, "Marzipan oven", "--yes")
+        settle()
+        assert bool(bea.run("show", f"{picture}@1").returncode) == is_hidden
+
+
+def test_a_friends_friend_finds_it_again(anna, bea, tmp_path):
+    item = anna.publish("# Oven\n\nHeat the marzipan.\n", "--to", "public")
+    with running(carl := InsideNode("Carl", tmp_path)):
+        link(bea, carl)
+        settle()
+        assert carl.titles("marzipan") == ["Oven"] and carl.pkn("show", item)["text"]
+        anna.pkn("trash", "add", item)
+        pass_days(1, anna, bea, carl)
+        assert carl.run("show", item).returncode and not carl.titles("marzipan")
+        anna.pkn("trash", "restore", item, "--yes")
+        settle(CHECK_SECONDS)
+        assert carl.titles("marzipan") == ["Oven"] and carl.pkn("show", item)["text"]
+
+
+def test_a_bundle_carries_the_trashing_and_the_restore(anna, tmp_path):
+    item = anna.publish("# Oven\n", "--to", "public")
+    anna.publish("# Hob\n", "--to", "public")
+    with running(bea := InsideNode("Bea", tmp_path)):
+        bea.trust(anna)
+        for number, words in enumerate([("list",), ("add", item), ("restore", item, "--yes")]):
+            anna.pkn("trash", *words)
+            anna.pkn("export", "bundle", bundle := str(tmp_path / f"{number}.car"))
+            bea.pkn("import", bundle, "--yes")
+            assert bool(bea.run("show", item).returncode) == (words[0] == "add")
+
+
 def test_erasing_reaches_all_earlier_ids(anna):
     item = anna.publish("# Oven\n\nBea is a zebrafish.\n", "--to", "trusted")
     anna.pkn("edit", item, "-", text="# Oven\n")

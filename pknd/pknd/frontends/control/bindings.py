@@ -475,6 +475,7 @@ def _bind_people_routes(router: Router, services: Services) -> None:
     bind(people.READABLE, services.social.people.summarise_readable)
     bind(readers.FOLDER_READERS, services.import_export.folder_readers.change)
     bind(selections.CHANGE_SELECTION, services.import_export.selections.change)
+    bind(selections.RESTORE_SELECTION, services.import_export.selections.restore)
     bind(selections.RENAME_TAG, services.import_export.selections.rename_tag)
     bind(readers.MAKE_PRIVATE, services.items.trusted_notes.make_private)
     bind(

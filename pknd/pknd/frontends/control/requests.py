@@ -197,6 +197,12 @@ def _check_body(body: Any) -> None:
             _refuse_request("path cannot be combined with text")
         case CutRequest() if (body.path is None) == (body.text is None):
             _refuse_request("a cutting needs a text", "give one of path and text")
+        case RetractRequest(from_trash=True):
+            if body.conditions or body.folder or body.words is not None or not body.erases:
+                _refuse_request("from_trash erases, and goes only with items")
+        case RetractRequest(folder=str()):
+            if body.conditions or body.erases:
+                _refuse_request("a folder goes with archive or trash, and with no filter")
         case RetractRequest(conditions=(_, *_)):
             if body.items or body.paths or body.last_import or body.erases or body.words is not None:
                 _refuse_request("filters go with archive or trash, and with nothing else")

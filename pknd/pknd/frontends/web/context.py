@@ -33,6 +33,7 @@ from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail, Sh
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.control.work import TRASH_DAYS
 from pkn_protocol.naming import (
     Authored,
     PersonName,
@@ -390,6 +391,7 @@ class WebContext:
             "far_expert": name_far_expert,
         }
         self._templates.globals |= {
+            "trash_days": TRASH_DAYS,
             "icon": icons.icon,
             "avatar": icons.avatar,
             "tile": icons.tile,

@@ -24,6 +24,7 @@ from pknd.importing.held_back.unseen_content import (
 from pknd.importing.job import ImportJob
 from pknd.importing.limits import Cause, ShownBy
 from pknd.importing.matching.item_matching import keep_current_folders, match_existing_items
+from pknd.importing.pruning import returns_from_trash
 from pknd.importing.reporting.left_behind import (
     find_replaced_versions,
 )
@@ -41,7 +42,6 @@ from pknd.items.publishing.uploads import is_empty_file
 from pknd.items.sources.erased_words import ERASED_NOTICE
 from pknd.items.sources.planning import AudienceRules, FilePlan, plan_as_page, plan_file
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     SourceFile,
@@ -187,7 +187,7 @@ class _Planner:
             self._decisions,
             folder_plan,
             to_relink,
-            [plan for plan in to_write.values() if plan.caution == _RETURNS_NOTICE],
+            [plan for plan in to_write.values() if returns_from_trash(self._db, plan.source)],
             doubted,
             continued,
             unconfirmed,
@@ -312,7 +312,7 @@ class _Planner:
             plan = plan_as_page(db, plan)
         if scanned.file.path in self._matched.reassigned:
             plan = replace(plan, is_relocated=True)
-        if plan.source and plan.source.gone and state_of(db, plan.source.item).waits_for_file:
+        if returns_from_trash(db, plan.source):
             plan = replace(plan, is_same=False, caution=_RETURNS_NOTICE)
         return plan
 

@@ -19,9 +19,9 @@ from pknd.importing.job import ImportJob
 from pknd.importing.matching.missing_files import find_freed_names, find_missing_paths
 from pknd.importing.matching.moved_folders import match_moved_folders
 from pknd.importing.matching.renamed_choices import carry_over_choices
+from pknd.importing.pruning import returns_from_trash
 from pknd.importing.scan import ImportScan
 from pknd.importing.stages.read import ReadFiles
-from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.source_files import Source, source_at
 
 _EMPTY_FOLDER_NOTICE = (
@@ -113,7 +113,7 @@ def _list_later_paths(job: ImportJob, read: ReadFiles) -> list[Path]:
 
 def _skip_unrestored(db: sqlite3.Connection, scan: ImportScan) -> None:
     for number, scanned in list(scan.files.items()):
-        if scanned.source and scanned.source.gone and state_of(db, scanned.source.item).waits_for_file:
+        if returns_from_trash(db, scanned.source):
             verdict = scan.verdict(number)
             if not (verdict.wait or verdict.skip):
                 problem = "its item could not leave the trash; restore it there"

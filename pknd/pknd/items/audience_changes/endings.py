@@ -7,12 +7,13 @@ import sqlite3
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from pkn_protocol.control.work import DeletionMode
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.items.audience_changes.plan import AudienceChangePlan, OriginalFate
 from pknd.items.deleting.annexes import annex_drafts, annexes_of
 from pknd.items.deleting.erasing import Deletion
-from pknd.items.deleting.plans import DeletionMode, plan_deletion, plan_item_erasure
+from pknd.items.deleting.plans import plan_deletion, plan_item_erasure
 from pknd.items.deleting.rescued_history import history_drafts
 from pknd.items.deleting.retract import Retractor
 from pknd.items.editing.copies import draft_copy, draft_moved_notice, require_item_body

@@ -14,6 +14,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import (
     RETRACTED,
     AttachmentOutcome,
+    DeletionMode,
     RetractRequest,
 )
 from pkn_protocol.pages.history import body_of
@@ -25,9 +26,7 @@ from pknd.base.errors import DomainError
 from pknd.items.deleting.annexes import annexes_of
 from pknd.items.deleting.erasing import Deletion
 from pknd.items.deleting.plans import (
-    DeletionMode,
     Erasure,
-    deletion_mode_of,
     has_other_authors,
     plan_deletion,
     plan_item_erasure,
@@ -124,7 +123,7 @@ class DeletionPlanner:
             problems = []
 
         def add_consequences(db: sqlite3.Connection) -> DeletionPlan:
-            erases_others = deletion_mode_of(request) is DeletionMode.ERASE
+            erases_others = request.mode is DeletionMode.ERASE
             plans = [target.plan for target in erasures]
             lost_records = [record for plan in plans for record in plan.lost_records]
             files = self.plan_unused_attachments(db, lost_records, erases_others=erases_others)
@@ -176,7 +175,8 @@ class DeletionPlanner:
 
         def add(stored: StoredRecord, mode: DeletionMode | None = None) -> None:
             record = stored.record
-            mode = mode or deletion_mode_of(request, is_remark=not record.is_item)
+            # A remark has no trash that `archive` could ask for.
+            mode = mode or (request if record.is_item else replace(request, archive=False)).mode
             state = state_of(db, stored.record.item_id)
             if (plan := plan_whole(db, stored, mode)) is None:
                 to_retract.append(stored)
@@ -193,11 +193,7 @@ class DeletionPlanner:
             is_single_version = (is_old and is_admin(state, view)) or (
                 state.circle and split_version(ref)[1] is not None
             )
-            if (
-                deletion_mode_of(request) is DeletionMode.ERASE
-                and stored.record.is_item
-                and is_single_version
-            ):
+            if request.mode is DeletionMode.ERASE and stored.record.is_item and is_single_version:
                 plan, name = partial(plan_version, version=stored), exact_ref(stored.record)
                 deletions[name] = ErasureTarget(name, body_of(stored.record).title, plan(db), plan)
             else:
@@ -218,7 +214,7 @@ class DeletionPlanner:
         warnings = []
         for item, (file, recording) in transcripts.items():
             can_return = recording in ending and not ending[recording].erases_whole_item
-            mode = DeletionMode.TRASH if can_return else deletion_mode_of(request)
+            mode = DeletionMode.TRASH if can_return else request.mode
             title = body_of(file.record).title
             if reason := reason_to_stay(db, item, view, mode):
                 warnings.append(f"the transcript {title!r} stays, since {reason} (pkn:{cid_text(item)})")

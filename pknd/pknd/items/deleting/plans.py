@@ -3,12 +3,12 @@
 import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
-from enum import Enum, StrEnum, auto
+from enum import StrEnum
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.control.work import DeletionMode
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
 from pkn_protocol.pages.history import VersionHistory, body_of, mergeable_type
 from pkn_protocol.pages.state import PAGE, ItemState
@@ -56,29 +56,6 @@ from pknd.storage.store.store import Store
 NOT_ERASED_WARNING = (
     "these, and comments that it lacks, are not erased; wait until they arrive, or ask an admin who has them"
 )
-
-
-class DeletionMode(Enum):
-    """Kind of deletion that a user asks for. A `DeletionOutcome` is its result for one item."""
-
-    TRASH = auto()
-    ARCHIVE = auto()
-    """Like `RETRACT`, but a page that the user owns and others have edited only goes to the trash."""
-    RETRACT = auto()
-    """Delete the user's own work. This is the default."""
-    ERASE = auto()
-    """Delete other people's work too, as far as the user may."""
-
-
-def deletion_mode_of(request: RetractRequest, *, is_remark: bool = False) -> DeletionMode:
-    """Return the deletion mode that a request's flags ask for. `archive` is ignored for a remark."""
-    if request.words is not None:
-        return DeletionMode.ERASE
-    if request.trash:
-        return DeletionMode.TRASH
-    if request.archive and not is_remark:
-        return DeletionMode.ARCHIVE
-    return DeletionMode.ERASE if request.others else DeletionMode.RETRACT
 
 
 class DeletionOutcome(StrEnum):
@@ -226,7 +203,7 @@ def plan_deletion(
         return replace(plan, warnings=(SIGNED_VERSIONS_WARNING,))
     if erases_others_work:
         return plan_item_erasure(db, state, view)
-    if is_own(state, view.me) and mode is DeletionMode.ARCHIVE:
+    if is_own(state, view.me) and mode is DeletionMode.RETRACT:
         return _plan_trash(state, view)
     if is_own(state, view.me) or (mode is DeletionMode.ERASE and may_edit(state, view)):
         return _plan_trash_and_drop(db, state, view)
@@ -405,7 +382,8 @@ def _plan_withdrawal(db: sqlite3.Connection, state: ItemState, view: PeopleView)
     if warnings and not own_versions:
         raise DomainError(ErrorCode.NOT_YOURS, SIGNED_VERSIONS_WARNING)
     notes = [
-        f"takes back only your {count_losses(db, own_versions).words()}, for all members; the rest stays"
+        f"takes back only your {count_losses(db, own_versions).words()} for good, for all members;"
+        " the rest stays"
     ]
     if any(version.id in state.readable_versions for version in own_versions):
         notes.append("its text goes back to an earlier version, with any words that you took out")

@@ -13,6 +13,7 @@ from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import (
+    TRASH_DAYS,
     AttachmentOutcome,
     FormerReader,
     Progress,
@@ -21,7 +22,7 @@ from pkn_protocol.control.work import (
     RetractSummary,
 )
 from pkn_protocol.pages.rules import MOVED_FIELD
-from pkn_protocol.pages.state import TRASH_DAYS, ItemState, Trash
+from pkn_protocol.pages.state import ItemState, Trash
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.batches import BATCH_BYTES
 from pkn_protocol.records.cbor import Value
@@ -347,10 +348,17 @@ class Retractor:
             partial(self._draft_deletion, item=item, audience=attachment.audience, trash=trash)
         )
         fields = placement_fields(Placement(is_along=is_trashing and attachment.new_audience is not None))
-        return [
+        drafts = [
             replace(draft, extra={**(draft.extra or {}), **fields}, preconditions=attachment.preconditions)
             for draft in drafts
         ]
+        if attachment.new_audience is None:
+            file = RetractionTarget(item, "", attachment.audience, 0, Losses(), trash=trash)
+            for old in await self._find_moved_originals([file]):
+                drafts += await self._env.store.read(
+                    partial(self._draft_deletion, item=old.item, audience=old.audience, trash=old.trash)
+                )
+        return drafts
 
     def _describe_attachment(self, attachment: AttachmentPlan) -> AttachmentOutcome:
         make_outcome = partial(
@@ -442,6 +450,7 @@ class Retractor:
         placement = replace(
             draft_placement(db, state, trash),
             use_older_keys=True,
+            after=max(state.trash.time, retraction.after),
             preconditions=retraction.preconditions,
             # The text of a deleted file is welcome back.
             in_transaction=None if trash.is_fileless else retraction.in_transaction,
@@ -504,9 +513,14 @@ class Retractor:
             )
         losses = target.losses
         has_remarks = losses.versions and losses != Losses(losses.versions)
-        notes = (f"deletes {losses.words()}, for all readers",) if has_remarks else ()
         return RetractedItem(
-            cid_text(target.item), target.title, readers, target.versions, notes=notes, losses=losses
+            cid_text(target.item),
+            target.title,
+            readers,
+            target.versions,
+            notes=(f"deletes {losses.words()}, for all readers",) if has_remarks else (),
+            losses=losses,
+            skips_trash=bool(losses.versions) and target.audience in self._people.view.circles,
         )
 
     def plan_retractions(

@@ -15,6 +15,7 @@ from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.work import (
     RETRACTED,
     AttachmentOutcome,
+    DeletionMode,
     Progress,
     RetractedItem,
     RetractRequest,
@@ -26,10 +27,8 @@ from pknd.items.deleting.erasing import Deletion, ErasureService
 from pknd.items.deleting.losses import count_losses
 from pknd.items.deleting.planner import DeletionPlan, DeletionPlanner, ErasureTarget, FilePlan
 from pknd.items.deleting.plans import (
-    DeletionMode,
     DeletionOutcome,
     Erasure,
-    deletion_mode_of,
 )
 from pknd.items.deleting.recent_words import RecentlyErasedWords
 from pknd.items.deleting.retract import (
@@ -212,7 +211,7 @@ class DeletionService:
         For each attachment that the deletion leaves unused, an outcome is added to `files`.
         """
         plans = [target.plan]
-        erases_others = deletion_mode_of(request) is DeletionMode.ERASE
+        erases_others = request.mode is DeletionMode.ERASE
 
         async def write() -> list[RetractedItem]:
             plan = plans.pop() if plans else await self._store.read(target.replan)

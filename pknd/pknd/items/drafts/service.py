@@ -366,13 +366,14 @@ class Drafts:
         await self._env.store.write(lambda db: stored.put_early_file(db, file, item))
 
     def _pending_drafts(self, db: sqlite3.Connection, item: Cid | None) -> list[RebasedDraft]:
+        me = self._env.keys.author
         all_drafts = (self.rebase(db, draft) for draft in stored.private_drafts(db, item))
         return [
             rebased
             for rebased in all_drafts
             if not rebased.is_redundant or stored.draft_files(db, rebased.draft.id)
             # Such a draft waits in the trash with its item.
-            if rebased.page is None or not rebased.page.state.is_in_own_trash
+            if not (rebased.page and rebased.page.state.is_in_own_trash and rebased.page.state.owner == me)
         ]
 
     def _describe_unsaved_trees(self, db: sqlite3.Connection, item: Cid | None) -> list[Draft]:

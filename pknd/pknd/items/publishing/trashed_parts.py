@@ -58,7 +58,6 @@ def narrowed_by_trashing(db: sqlite3.Connection, state: ItemState) -> Iterator[t
 def _narrowing_of(db: sqlite3.Connection, old: Cid, file: ItemState) -> str:
     """Return the audience of a file's earlier id if a trashing has retracted it, or else an empty string."""
     for retraction in retractions_of(db, old):
-        placement = read_placement(retraction)
-        if retraction.author == file.owner and placement.is_along and not placement.is_restorable:
+        if retraction.author == file.owner and read_placement(retraction).is_along:
             return retraction.audience or PUBLIC
     return ""

@@ -452,6 +452,8 @@ def check_writable(view: PeopleView, audience: str) -> None:
 def _check_not_deleted(db: sqlite3.Connection, record: Record) -> None:
     """Refuse to edit or discuss an item in the user's trash, and to edit its history once it is restored."""
     state = state_of(db, record.item_id)
+    if state.is_hidden_from_readers and state.owner != record.author:
+        raise DomainError(ErrorCode.RETRACTED, "its author has deleted it", "publish your text as a new note")
     if state.is_in_own_trash:
         next_step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", next_step)

@@ -14,6 +14,7 @@ from pknd.items.links.link_cache import LinkCache, describe_origin
 from pknd.items.reading.item_location import folder_of, parent_note
 from pknd.items.reading.summaries import SourceDevices, summary_of
 from pknd.items.reading.trash import who_trashed
+from pknd.items.reading.trash_days import expiry_of
 from pknd.items.remarks.comment_pages import read_comment_page
 from pknd.items.remarks.telling import describe_telling
 from pknd.items.remarks.views import describe_comments, describe_shares, describe_tags, summarise_ratings
@@ -141,6 +142,7 @@ def detail_of(
             )
         ),
         in_own_trash=present_state.is_in_own_trash,
+        erased_after=expiry_of(db, present_state),
         waits_for_file=present_state.waits_for_file,
         ratings=summarise_ratings(remarks, view),
         backlinks=incoming.backlinks,

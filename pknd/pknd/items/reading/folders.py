@@ -35,6 +35,7 @@ from pknd.items.publishing.version_drafts import UnsignedVersion, usual_kind
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.items.reading.trash import find_trash, trash_condition, trashed_folder_of, who_trashed
+from pknd.items.reading.trash_days import expiry_of
 from pknd.items.remarks.note_warnings import warn_of_sent_copies
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_circle
@@ -99,8 +100,9 @@ class TrashedFolder(NamedTuple):
     trashed: int
     """The time at which the folder was moved to the trash."""
     trashed_by: Contributor | None
-    expires: bool
-    """Whether it is in the user's own trash. What she trashed with 0.14.0 stays, and keeps its readers."""
+    is_in_own_trash: bool
+    """What the user trashed with 0.14.0 is not. It stays, and keeps its readers."""
+    erased_after: int | None
 
 
 class Folders:
@@ -298,6 +300,7 @@ class Folders:
             first.trash.time,
             who_trashed(first, view),
             first.is_in_own_trash,
+            expiry_of(db, first),
         )
 
     def _writable_tree(self, circle: str | None) -> str:

@@ -5,11 +5,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.summaries import Contributor, ItemList
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState, Trash
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import read_placement
+from pkn_protocol.search.query import Query
+from pkn_protocol.text.sketch import decode_sketch
 from pknd.items.reading.summaries import SourceDevices, summary_of
+from pknd.items.reading.trash_days import expiry_of
 from pknd.items.versions.history import identify_person
 from pknd.social.trust.audiences import find_circle, match_left_circles
 from pknd.social.trust.view import PeopleView
@@ -17,9 +21,11 @@ from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_
 from pknd.storage.store.records.folders.trees import AFTER_FRONT_PAGES, Folder
 from pknd.storage.store.records.items.hidden_trash import no_earlier_trash_sql
 from pknd.storage.store.records.items.places import FRONT_PAGE_NAMES, folder_key
-from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import COLUMNS, get_record, stored_from_row
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.lookup import COLUMNS, ItemFilter, chosen_clause, get_record, stored_from_row
 
+_MAX_SEARCHED_ITEMS = 2000
+"""Limit on the trashed items that a search looks at, since they have no index."""
 _HAS_COPY = (
     f"(trash = {Trash.WITHDRAWN:d} AND EXISTS (SELECT 1 FROM record AS notice"  # noqa: S608
     " WHERE notice.item = item_state.item AND notice.is_notice AND +notice.audience = 'private'))"
@@ -45,6 +51,32 @@ def trash_condition(
     if circles:
         return f"{is_shown} AND circle IN ({', '.join('?' * len(circles))})", [*circles]
     return f"{is_shown} AND (circle IS NOT NULL OR owner = ?)", [view.me]
+
+
+def select_trashed(
+    db: sqlite3.Connection, view: PeopleView, item_filter: ItemFilter, *, only_own: bool = False
+) -> list[Cid]:
+    """List the items of the trash that pass a filter, in the order in which they went there."""
+    condition, values = trash_condition(db, view, ())
+    chosen, chosen_values = chosen_clause(item_filter)
+    rows = db.execute(
+        "SELECT item FROM item_state WHERE"  # noqa: S608
+        f" {condition} AND (circle IS NULL OR NOT ?) AND record IN (SELECT rowid FROM record"
+        f" WHERE rowid = item_state.record AND {chosen}) ORDER BY trashed, record",
+        (*values, only_own, *chosen_values),
+    )
+    return [item for (item,) in rows]
+
+
+def count_trashed_matches(
+    db: sqlite3.Connection, view: PeopleView, query: Query, item_filter: ItemFilter
+) -> int:
+    """Count the latest items of the user's own trash whose summaries have all the words of a query."""
+    terms = query.content_terms or query.terms
+    items = select_trashed(db, view, item_filter, only_own=True)[-_MAX_SEARCHED_ITEMS:] if terms else ()
+    versions = filter(None, (current_version(db, item) for item in items))
+    sketches = (decode_sketch(sketch) for version in versions if (sketch := body_of(version.record).sketch))
+    return sum(all(not term.stems.isdisjoint(sketch.classes) for term in terms) for sketch in sketches)
 
 
 def find_trash(view: PeopleView, name: str | None) -> list[str]:
@@ -98,6 +130,7 @@ def list_trash(
     for stored in map(stored_from_row, rows[:limit]):
         state = state_of(db, stored.record.item_id)
         summary = summary_of(db, stored, view, holders)
+        summary = replace(summary, erased_after=expiry_of(db, state), waits_for_file=state.waits_for_file)
         items.append(replace(summary, trashed=state.trash.time, trashed_by=who_trashed(state, view)))
         cursor = f"{state.trash.time}.{stored.rowid}"
     return ItemList(tuple(items), cursor if rows[limit:] else None)

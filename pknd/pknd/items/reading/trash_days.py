@@ -3,10 +3,15 @@
 import sqlite3
 from collections.abc import Iterable
 
-from pkn_protocol.pages.state import TRASH_DAYS, ItemState
+from pkn_protocol.control.work import TRASH_DAYS
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.places import hides_item
 from pknd.items.versions.item_text import load_full_history
 from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.deleting.seen_versions import last_remark_time
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import TRASHED_SINCE
 
 _TRASH_MS = TRASH_DAYS * 24 * 3_600_000
@@ -15,9 +20,15 @@ _TRASH_MS = TRASH_DAYS * 24 * 3_600_000
 def is_spared(db: sqlite3.Connection, state: ItemState) -> bool:
     """Tell whether an item stays in the user's own trash until she restores or erases it.
 
-    She has not asked to lose an item whose file is gone, or an edit that her deletion did not know.
+    She has not asked to lose an item whose file is gone, or words that her deletion did not know.
     """
-    return state.waits_for_file or any(edit.author == state.owner for edit in missed_edits(db, state))
+    if state.waits_for_file or any(edit.author == state.owner for edit in missed_edits(db, state)):
+        return True
+    # A withdrawal that no `place` record precedes has rescued such comments.
+    trashing = get_record(db, Cid(state.trash.id))
+    if trashing is None or not hides_item(trashing.record):
+        return False
+    return last_remark_time(db, state.item, trashing.record.author) > state.trash.time
 
 
 def missed_edits(db: sqlite3.Connection, state: ItemState) -> list[Record]:
@@ -30,6 +41,13 @@ def missed_edits(db: sqlite3.Connection, state: ItemState) -> list[Record]:
     # A reader may lack the owner's last versions, which can follow any earlier one.
     since = 0 if seen_heads <= history.versions.keys() | history.dropped else state.trash.time
     return [history.versions[cid] for cid in sorted(unseen) if history.versions[cid].time > since]
+
+
+def expiry_of(db: sqlite3.Connection, state: ItemState) -> int | None:
+    """Return the earliest time at which an item is erased from the user's own trash, or None for never."""
+    if not state.is_in_own_trash or is_spared(db, state):
+        return None
+    return end_of_days(db, state) or state.trash.time + _TRASH_MS
 
 
 def start_days(db: sqlite3.Connection, states: Iterable[ItemState], now: int) -> None:

@@ -22,6 +22,7 @@ from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.sources.files import LOCATION_LEAK_DIGEST, is_distinctive, may_have_moved
 from pknd.items.sources.renamed_tags import apply_renamings
 from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record, stored_versions
 from pknd.storage.store.settings import LACKS_REMOVED_PARTS
@@ -32,6 +33,7 @@ from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
     sources_larger_than,
+    sources_of,
     sources_with_content,
 )
 
@@ -58,9 +60,7 @@ class ExistingItemMatcher:
         self._may_lack_sources = may_lack_sources(db)
         if not self._may_lack_sources:
             return
-        is_deleted = cache(
-            lambda item: (state := state_of(db, item)).is_hidden_from_readers or state.is_in_own_trash
-        )
+        is_left_out = cache(partial(_is_deleted_or_bound, db))
         # The local file may match an old version, if the item was edited since.
         for content_size, row, item, is_head in db.execute(
             "SELECT payload.size, record.rowid, record.item, record.head"
@@ -69,7 +69,7 @@ class ExistingItemMatcher:
             " ORDER BY NOT record.head, record.rowid",
             (me,),
         ):
-            if is_head or not is_deleted(Cid(item)):
+            if is_head or not is_left_out(Cid(item)):
                 self._rows_by_size.setdefault(content_size, []).append(row)
 
     def match_file(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
@@ -274,3 +274,10 @@ def is_another_mail(version: StoredRecord | None, mail: ParsedContent) -> bool:
         return False
     # An earlier release may have stored it as a note, in another encoding.
     return payload.type == mail.media_type and not has_content(version.record, mail)
+
+
+def _is_deleted_or_bound(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item is in the user's trash, or is the earlier one of an item that has a file."""
+    state = state_of(db, item)
+    is_bound = not state.heads and bool(sources_of(db, current_item_id(db, item)))
+    return is_bound or state.is_hidden_from_readers or state.is_in_own_trash

@@ -3,11 +3,18 @@
 import sqlite3
 from collections.abc import Container, Iterable
 from hashlib import blake2b
+from typing import NamedTuple
 
 from pkn_protocol.records.places import Placement
 from pknd.storage.store.records.folders.folder_settings import OWN_TREE, subfolder_settings
 
 _MARKER_FOLDER = "/.tags"
+
+
+class TagRenaming(NamedTuple):
+    time: int
+    old: str
+    new: str
 
 
 def renamed_tag(tag: str, old: str, new: str) -> str:
@@ -33,14 +40,18 @@ def draft_renaming(old: str, new: str) -> dict[tuple[str, str], Placement]:
     return {(OWN_TREE, path): Placement(folder=path, title=f"{old} {new}")}
 
 
+def tag_renamings(db: sqlite3.Connection) -> list[TagRenaming]:
+    """List the user's renamings, the oldest first."""
+    settings = subfolder_settings(db, OWN_TREE, _MARKER_FOLDER).values()
+    names = ((setting.title_time, *setting.title.partition(" ")) for setting in settings)
+    return sorted(TagRenaming(time, old, new) for time, old, _, new in names if new)
+
+
 def apply_renamings(
     db: sqlite3.Connection, tags: tuple[str, ...], kept: Container[str] = ()
 ) -> tuple[str, ...]:
     """Give a file's tags their present names. Those in `kept` stay as they are."""
-    settings = subfolder_settings(db, OWN_TREE, _MARKER_FOLDER).values() if tags else ()
     renamed = tags
-    for setting in sorted(settings, key=lambda setting: setting.title_time):
-        old, _, new = setting.title.partition(" ")
-        if new:
-            renamed = tuple(tag if tag in kept else renamed_tag(tag, old, new) for tag in renamed)
+    for _, old, new in tag_renamings(db) if tags else ():
+        renamed = tuple(tag if tag in kept else renamed_tag(tag, old, new) for tag in renamed)
     return tags if renamed == tags else without_repeats(renamed)

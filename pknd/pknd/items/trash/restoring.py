@@ -9,13 +9,12 @@ from functools import partial
 from pkn_protocol.amounts import count
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.readers import ReadersRequest, Restored, RestoreRequest
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.batches import BATCH_BYTES
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -27,6 +26,10 @@ from pknd.items.publishing.trashed_parts import narrowed_by_trashing, parts_to_r
 from pknd.items.reading.folders import Folders
 from pknd.items.references import find_item, find_with_state, resolve_trashed_title
 from pknd.items.service import Items
+from pknd.items.sources.renamed_tags import TagRenaming, tag_renamings
+from pknd.items.tagging import Tagger
+from pknd.items.versions.editors import check_not_ended
+from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import check_widening, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
@@ -39,13 +42,20 @@ class Restorer:
     """Service that restores items, with their attachments."""
 
     def __init__(
-        self, env: Environment, people: CurrentView, items: Items, folders: Folders, changer: AudienceChanger
+        self,
+        env: Environment,
+        people: CurrentView,
+        items: Items,
+        folders: Folders,
+        changer: AudienceChanger,
+        tagger: Tagger,
     ) -> None:
         self._env = env
         self._people = people
         self._items = items
         self._folders = folders
         self._changer = changer
+        self._tagger = tagger
 
     async def restore(self, ref: str, request: RestoreRequest) -> Restored:
         """Bring one item back, by its reference or title. A recording brings its transcripts."""
@@ -66,29 +76,42 @@ class Restorer:
         title = repr(state.text_merge.title)
         if not state.is_trashed:
             raise DomainError(ErrorCode.CONFLICT, f"{title} is not in the trash")
+        self.check(state, request)
         if _needs_copy(state, request):
             return await self._restore_as_copy(state, _audience_after(state, request), request)
-        if request.private and state.audience != PRIVATE:
-            problem = f"{title} has kept its readers in the trash"
-            raise DomainError(ErrorCode.CONFLICT, problem, "restore it, and then change them")
         plan = await store.read(partial(self._describe, state=state))
         if request.dry_run:
             return Restored(plan)
-        if not state.is_in_own_trash:
-            return Restored(plan, await self._items.edit(cid_text(state.item), EditRequest(restore=True)))
-        audience = state.audience or PUBLIC
-        check_widening(self._people.view, title, PRIVATE, audience, confirmed=request.confirmed)
+        if state.is_hidden_from_readers:
+            audience = state.audience or PUBLIC
+            check_widening(self._people.view, title, PRIVATE, audience, confirmed=request.confirmed)
         async for step in self._restore_in_place([state], batch=None):
             if isinstance(step, UnmovedItem):
                 raise DomainError(ErrorCode.CONFLICT, f"{step.title!r} is not restored: {step.reason}")
         head = await store.read(lambda db: find_item(db, cid_text(state.item)))
         return Restored(plan, await self._items.build_publish_reply(head.record, ()))
 
+    def check(self, state: ItemState, request: RestoreRequest) -> None:
+        """Raise DomainError unless the user may restore a trashed item as she asks."""
+        view = self._people.view
+        check_not_ended(state)
+        check_writer(view, state.circle)
+        if state.circle is None and state.owner != view.me:
+            raise DomainError(ErrorCode.NOT_YOURS, "only its author can restore it")
+        if request.private and not state.is_in_own_trash and state.audience != PRIVATE:
+            problem = f"{state.text_merge.title!r} has kept its readers in the trash"
+            raise DomainError(ErrorCode.CONFLICT, problem, "restore it, and then change them")
+
     async def restore_many(
-        self, items: Sequence[Cid], request: RestoreRequest
+        self, items: Sequence[Cid], request: RestoreRequest, *, audience: str | None = None
     ) -> AsyncGenerator[Progress | UnmovedItem]:
-        """Restore items in one act that the user has confirmed. Yield progress, and each item that stays."""
+        """Restore items in one act that the user has confirmed. Yield progress, and each item that stays.
+
+        With `audience`, the hidden ones return as copies for these readers instead of their own.
+        """
         states = await self._env.store.read(partial(_with_transcripts, items=items))
+        if audience is not None:
+            request = replace(request, private=True)
         copied = [state for state in states if _needs_copy(state, request)]
         same = [state for state in states if not _needs_copy(state, request)]
         async for step in self._restore_in_place(same, batch=self._env.random_bytes(BATCH_BYTES)):
@@ -100,7 +123,7 @@ class Restorer:
         for number, state in enumerate(copied, len(same)):
             yield Progress(number, len(states))
             try:
-                await self._restore_as_copy(state, _audience_after(state, request), request)
+                await self._restore_as_copy(state, audience or _audience_after(state, request), request)
             except DomainError as error:
                 yield UnmovedItem(cid_text(state.item), state.text_merge.title, error.message)
 
@@ -114,14 +137,20 @@ class Restorer:
             note, files = await self._env.store.read(partial(find_files, item=item))
             for file in files:
                 try:
-                    if file.is_hidden_from_readers and file.audience != note.audience:
-                        await self._give_file_to(note, file.item, file.audience or PUBLIC)
-                    else:
-                        await self.restore(cid_text(file.item), RestoreRequest(confirmed=True))
+                    await self._restore_file_for(note, file)
                 except DomainError as error:
                     log.event(
                         "trash.not_restored", LogLevel.WARNING, item=cid_text(file.item), code=error.code
                     )
+
+    async def _restore_file_for(self, note: ItemState, file: ItemState) -> None:
+        request = RestoreRequest(confirmed=True)
+        if not file.is_hidden_from_readers or file.audience == note.audience:
+            await self.restore(cid_text(file.item), request)
+            return
+        note_audience = note.audience or PUBLIC
+        has_new_readers = widens_audience(file.audience or PUBLIC, note_audience, self._people.view)
+        await self._restore_as_copy(file, PRIVATE if has_new_readers else note_audience, request)
 
     async def describe_readers(self, items: Sequence[Cid]) -> tuple[str, ...]:
         """Say who would get to read these items again."""
@@ -154,14 +183,16 @@ class Restorer:
         async for step in self._folders.write_placements(placements):
             yield step
         narrowed = await store.read(lambda db: [list(narrowed_by_trashing(db, state)) for state in states])
+        renamings = await store.read(tag_renamings)
         for note, parts, files in zip(states, all_parts, narrowed, strict=True):
             try:
                 for file in parts.copied:
                     await self._give_file_to(note, file.item, file.audience or PUBLIC)
                 for file, former_audience in files:
                     await self._give_file_to(note, file.item, former_audience)
+                await self._rename_tags(note, note.item, renamings)
             except DomainError as error:
-                reason = f"it is back, but one of its files is not: {error.message}"
+                reason = f"it is back, but its files or tags are not as they were: {error.message}"
                 yield UnmovedItem(cid_text(note.item), note.text_merge.title, reason)
 
     async def _give_file_to(self, note: ItemState, item: Cid, former_audience: str) -> None:
@@ -181,7 +212,21 @@ class Restorer:
             return Restored()
         if not request.dry_run:
             await self._items.retracting.withdraw([state])
-        return await self._changer.restore(state.item, audience, request)
+        restored = await self._changer.restore(state.item, audience, request)
+        if restored.published is not None:
+            renamings = await self._env.store.read(tag_renamings)
+            await self._rename_tags(state, parse_cid(restored.published.item), renamings)
+        return restored
+
+    async def _rename_tags(self, trashed: ItemState, item: Cid, renamings: Sequence[TagRenaming]) -> None:
+        """Let a restored item take the renamings of tags that it missed in the trash."""
+        for time, old, new in renamings:
+            if time > trashed.trash.time:
+                try:
+                    await self._tagger.rename(item, old, new)
+                except DomainError as error:
+                    if error.code != ErrorCode.NOT_YOURS:  # A colleague's tag was not hers to rename.
+                        raise
 
 
 def _with_transcripts(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:

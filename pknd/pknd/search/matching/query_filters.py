@@ -99,9 +99,18 @@ def find_obsolete_ids(db: sqlite3.Connection, records: Iterable[Record]) -> set[
         if retraction_of(db, record.id) is not None
         or retraction_against(db, record.item_id, record.author) is not None
         or trash_holding(db, record.item_id) >= Trash.HIDDEN
-        or hiding_record_of(db, record.item_id, record.author) is not None
+        or _is_hidden_by_near_author(db, record)
         or _is_replaced(db, record)
     }
+
+
+def _is_hidden_by_near_author(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a hit is in its author's trash. Only sync would bring the record that restores it."""
+    is_hidden = hiding_record_of(db, record.item_id, record.author) is not None
+    return (
+        is_hidden
+        and db.execute("SELECT 1 FROM near WHERE author = ?", (record.author,)).fetchone() is not None
+    )
 
 
 def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:

@@ -34,7 +34,8 @@ class SecretNeeded(DomainError):
 
     def __init__(self, *, passphrase: bool) -> None:
         what = "your 24 recovery words, or its passphrase" if passphrase else "your 24 recovery words"
-        super().__init__("secret-needed", f"this backup opens with {what}", "give them on standard input")
+        code = "passphrase-needed" if passphrase else "secret-needed"
+        super().__init__(code, f"this backup opens with {what}", "give them on standard input")
 
 
 def unlock_backup(home: Home, file: IO[bytes], secret: str) -> tuple[Header, bytes]:

@@ -36,7 +36,7 @@ class Topic(IntEnum):
     OWN_ITEMS = auto()
     """A new version that the user wrote, on any device."""
     OTHER_DEVICES_ITEMS = auto()
-    """A new item or a retraction that the user wrote on another device, or a drop in a named circle."""
+    """A new item or a deletion that the user wrote on another device, or a drop in a named circle."""
     REMARKS = auto()
     """A new record that is no item, such as a comment or a retraction."""
     CIRCLE_RECORDS = auto()
@@ -138,7 +138,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         f"{event} WHEN {_IS_ITEM_SQL} AND new.author = {OWNER_SQL}" for event in _RECORD_TAKES_EFFECT_TRIGGERS
     ),
     Topic.OTHER_DEVICES_ITEMS: (
-        f"INSERT ON record WHEN (new.item = new.id OR new.kind = 'retraction') AND new.author = {OWNER_SQL}"
+        f"INSERT ON record WHEN (new.item = new.id OR new.is_deletion) AND new.author = {OWNER_SQL}"
         f" AND new.signer <> {DEVICE_SQL} OR new.kind = 'drop' AND instr(new.audience, '/')",
     ),
     Topic.REMARKS: tuple(

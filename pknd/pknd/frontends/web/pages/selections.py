@@ -11,7 +11,13 @@ from aiohttp import web
 from pkn_protocol.amounts import count
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.selections import RenameTagRequest, SelectedItem, SelectionChanged, SelectionRequest
+from pkn_protocol.control.selections import (
+    RenameTagRequest,
+    RestoreSelectionRequest,
+    SelectedItem,
+    SelectionChanged,
+    SelectionRequest,
+)
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
@@ -30,6 +36,7 @@ _OUTCOMES = {
     "move": "moved",
     "share": "got the new readers",
     _TRASH: "went to the trash",
+    "restore": "came back from the trash",
 }
 
 
@@ -74,6 +81,9 @@ async def _plan(
         retraction = RetractRequest(items, trash=True)
         summary = await await_summary(selections.retract(replace(retraction, dry_run=True)))
         return _describe_trashing(summary), selections.retract(retraction)
+    if typed["act"] == "restore":
+        plan = await await_summary(selections.restore(RestoreSelectionRequest(items, dry_run=True)))
+        return plan, selections.restore(RestoreSelectionRequest(items, confirmed=True, shown=plan.shown))
     if typed["act"] == "rename":
         renaming = RenameTagRequest(typed["tag"], typed["new"])
         plan = await await_summary(selections.rename_tag(replace(renaming, dry_run=True)))

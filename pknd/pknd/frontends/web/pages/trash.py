@@ -17,6 +17,7 @@ from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.frontends.web.common.relationships import reader_words
 from pknd.frontends.web.context import CONTEXT, WebContext, digest, form_field, redirect_to
+from pknd.frontends.web.imports.sources import await_summary
 from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.items.reading.folders import TrashedFolder
 from pknd.items.reading.trash import find_trash
@@ -26,6 +27,8 @@ from pknd.social.trust.audiences import audience_label
 def routes() -> list[WebRoute]:
     return [
         get("/trash", _show_trash, phone=True),
+        get("/trash/empty", _empty_trash),
+        post("/trash/empty", _empty_trash),
         post("/items/{item}/retract", _delete_item, phone=True),
         post("/items/{item}/untrash", _restore_item, phone=True),
         get("/items/{item}/erase", _erase_item),
@@ -136,6 +139,20 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
     )
 
 
+async def _empty_trash(request: web.Request) -> web.StreamResponse:
+    """Show the plan for erasing the user's own trash, and erase it if that very plan is confirmed."""
+    context = request.app[CONTEXT]
+    fields = await context.read_form(request) if request.method == "POST" else {}
+    plan = await _run_retraction(context, RetractRequest(from_trash=True, dry_run=True))
+    if not plan.items:
+        return redirect_to("/trash")
+    items = tuple(sorted(item.id for item in plan.items))
+    confirmation = form_field(fields, "sure") if form_field(fields, "shown") == digest(items) else ""
+    return await _preview_or_erase(
+        request, RetractRequest(items, from_trash=True), confirmation=confirmation, plan_digest=digest(items)
+    )
+
+
 async def _erase_words(request: web.Request) -> web.StreamResponse:
     """Ask for words to erase, show where they occur, and erase them. The words never appear in a URL."""
     context = request.app[CONTEXT]
@@ -185,9 +202,5 @@ async def _preview_or_erase(
 
 
 async def _run_retraction(context: WebContext, retraction: RetractRequest) -> RetractSummary:
-    steps = [
-        step
-        async for step in context.items.service.retract_all(retraction)
-        if isinstance(step, RetractSummary)
-    ]
-    return await context.network.readership.add_holders(steps[-1])
+    summary = await await_summary(context.import_export.selections.retract(retraction))
+    return await context.network.readership.add_holders(summary)

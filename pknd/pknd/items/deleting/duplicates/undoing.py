@@ -5,6 +5,7 @@ from functools import partial
 
 from pkn_protocol.pages.erasures import plan_drops
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_ERASED, Record
@@ -27,7 +28,7 @@ from pknd.storage.store.records.items.audience_changes import (
     retractions_of,
 )
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 
 
 async def undo_stranded_merges(env: Environment, publisher: Publisher) -> None:
@@ -85,7 +86,7 @@ def _is_stranded(db: sqlite3.Connection, notice: StoredRecord, people: PeopleVie
     kept = state_of(db, links[0])
     is_erased = kept.ended == ENDED_ERASED and kept.audience == record.audience
     return (
-        (is_erased or _is_retracted_elsewhere(db, kept.item, record))
+        (is_erased or _is_deleted_elsewhere(db, kept, record))
         and redirect_notice_of(db, spare) == record
         and not state_of(db, spare).is_hidden_from_readers
         # Such an item never expires, and a computer that has the file restores it.
@@ -94,10 +95,10 @@ def _is_stranded(db: sqlite3.Connection, notice: StoredRecord, people: PeopleVie
     )
 
 
-def _is_retracted_elsewhere(db: sqlite3.Connection, kept: Cid, notice: Record) -> bool:
-    is_retracted = any(
-        (retraction.author, retraction.audience) == (notice.author, notice.audience)
-        and retraction.by != notice.by
-        for retraction in retractions_of(db, kept)
+def _is_deleted_elsewhere(db: sqlite3.Connection, kept: ItemState, notice: Record) -> bool:
+    trashing = get_record(db, Cid(kept.trash.id)) if kept.is_hidden_from_readers else None
+    is_deleted = any(
+        (deletion.author, deletion.audience) == (notice.author, notice.audience) and deletion.by != notice.by
+        for deletion in (*retractions_of(db, kept.item), *([trashing.record] if trashing else ()))
     )
-    return is_retracted and replacement_or_trashed(db, kept) is None
+    return is_deleted and replacement_or_trashed(db, kept.item) is None

@@ -8,6 +8,7 @@ from dataclasses import field
 from enum import StrEnum
 from hashlib import blake2b
 from pathlib import Path
+from typing import Any
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
@@ -323,13 +324,18 @@ def set_sources_aside(db: sqlite3.Connection, item: Cid) -> None:
         mark_standalone(db, item)
 
 
+def trashed_sources(db: sqlite3.Connection) -> list[Source]:
+    """List the files whose items the user has put into her trash."""
+    return [
+        _source_from_row(_with_all_columns(row))
+        for rows in TRASHED_SOURCES.members(db).values()
+        for row in rows
+    ]
+
+
 def trashed_items_from(db: sqlite3.Connection, root: Path) -> list[Cid]:
     """List the items in the user's trash that came from the files at or below `root`."""
-    return [
-        Cid(bytes.fromhex(key))
-        for key, rows in TRASHED_SOURCES.members(db).items()
-        if any(Path(os.fsdecode(path)).is_relative_to(root) for path, *_ in rows)
-    ]
+    return [source.item for source in trashed_sources(db) if source.path.is_relative_to(root)]
 
 
 def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
@@ -337,7 +343,7 @@ def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
     if not (rows := TRASHED_SOURCES.of(item).get(db)):
         return
     TRASHED_SOURCES.of(item).remove(db)
-    rows = [(*row, None, 0, None)[:10] for row in rows]  # Those from before migration 106 lack three columns.
+    rows = list(map(_with_all_columns, rows))
     db.executemany(f"INSERT OR IGNORE INTO source ({_COLUMNS}) VALUES ({', '.join('?' * 10)})", rows)  # noqa: S608
     sources = sources_of(db, item)
     present = [source for source in sources if not source.gone and _path_mark(source.path).exists(db)]
@@ -423,26 +429,20 @@ def select_sources(
     db: sqlite3.Connection, where: str, *values: bytes | int | str, index: str = ""
 ) -> list[Source]:
     table = f"source INDEXED BY {index}" if index else "source"
-    return [
-        Source(
-            SourceFile(
-                Path(os.fsdecode(path)),
-                digest,
-                content,
-                tuple(json.loads(names)) if names else (),
-                front_matter,
-                mentions,
-            ),
-            Cid(item),
-            Cid(record),
-            gone,
-            fate and Fate(fate),
-        )
-        for path, digest, item, record, content, names, front_matter, mentions, gone, fate in db.execute(
-            f"SELECT {_COLUMNS} FROM {table} WHERE {where}",  # noqa: S608 - of this package
-            values,
-        )
-    ]
+    query = f"SELECT {_COLUMNS} FROM {table} WHERE {where}"  # noqa: S608 - of this package
+    return list(map(_source_from_row, db.execute(query, values)))
+
+
+def _source_from_row(row: Sequence[Any]) -> Source:
+    path, digest, item, record, content, names, front_matter, mentions, gone, fate = row
+    aliases = tuple(json.loads(names)) if names else ()
+    file = SourceFile(Path(os.fsdecode(path)), digest, content, aliases, front_matter, mentions)
+    return Source(file, Cid(item), Cid(record), gone, fate and Fate(fate))
+
+
+def _with_all_columns(row: Sequence[Any]) -> Sequence[Any]:
+    """Complete a row that was set aside before migration 106, which lacks three columns."""
+    return (*row, None, 0, None)[:10]
 
 
 def _encode_names(names: Sequence[str]) -> str | None:

@@ -1,0 +1,42 @@
+"""Selecting items in the trash, by all that can have put them there."""
+
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.filters import Filters
+from pkn_protocol.control.selections import RestoreSelectionRequest
+from pknd.items.deleting.retract import items_from_files
+from pknd.items.publishing.typed_folders import checked_folder
+from pknd.items.reading.filters import resolve_filters
+from pknd.items.reading.trash import select_trashed
+from pknd.items.references import find_item, resolve_trashed_title
+from pknd.social.trust.audiences import find_circle
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
+
+
+def find_trashed(
+    db: sqlite3.Connection,
+    people: PeopleView,
+    request: RestoreSelectionRequest,
+    paths: Sequence[Path],
+    now: int,
+) -> list[StoredRecord]:
+    """Find the items that a request selects. `paths` are its paths in their canonical form."""
+    from_files = items_from_files(db, paths, with_last_import=request.last_import, with_trashed=True)
+    states = (state_of(db, item) for item in from_files)
+    # An attachment returns with its note.
+    items = [state.item for state in states if state.is_trashed and not state.trash.is_along]
+    if request.conditions:
+        item_filter = resolve_filters(db, people, Filters(conditions=request.conditions), now, {})
+        items += select_trashed(db, people, item_filter)
+    if request.folder is not None:
+        item_filter = ItemFilter(folder=checked_folder(request.folder))
+        if request.circle is not None:
+            item_filter = replace(item_filter, audience=find_circle(people, request.circle).id)
+        items += select_trashed(db, people, item_filter, only_own=request.circle is None)
+    named = (find_item(db, resolve_trashed_title(db, ref)) for ref in request.items)
+    return [*named, *filter(None, (current_version(db, item) for item in items))]
