@@ -124,13 +124,15 @@ class FollowedFolderService:
             )
         summary = None
         is_new = folder.path not in self._followers
+        # Only readers that this request names may replace those of an item or a subfolder.
+        names_readers = request.audience or request.choice
         selection = SelectedFiles(
-            [*scan_result.changed.values(), *scan_result.skipped_files], folder.default_audience
+            [*scan_result.changed.values(), *scan_result.skipped_files],
+            folder.default_audience if names_readers else folder.audience or folder.default_audience,
         )
         import_request = ImportRequest(
             (str(folder.path),),
-            # A choice is about new files only.
-            request.audience if request.choice or is_new else folder.audience,
+            request.audience,
             widen=request.widen,
             pages=folder.as_pages,
             folder=request.folder,
