@@ -11,6 +11,7 @@ from itertools import product
 from pathlib import Path
 
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
@@ -27,7 +28,7 @@ from pknd.items.sources.renamed_tags import apply_renamings
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
-from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.lookup import get_record, stored_versions
 from pknd.storage.store.sources.source_files import Source
 
 _TITLED_MEDIA_TYPES = ("text/markdown", "text/html")
@@ -60,18 +61,23 @@ def carry_over_metadata(
     if not isinstance(item, Item) or not isinstance(newest_item, Item):
         return parsed
     old_text = parse_stored_text(db, files, file_version)
+    old_titles = set[str]()
     if old_text is None:
         # Such a file has no metadata of its own, so its name is its title.
         name = parsed.title if parsed.url is not None else item.name
         old_text = old_file = replace(parsed, title=name or parsed.title, tags=(), dated=None, lang=None)
     else:
-        old_file = _reconstruct_old_file(old_text, file_version, item, path, digest, parsed.tags) or old_text
+        old_file = _reconstruct_old_file(old_text, file_version, item, path, digest, parsed) or old_text
+        if old_file is old_text and newest_item.own_title:
+            # An upload leaves no digest, so any version may have the title that its file stated.
+            old_titles = {body_of(stored.record).title for stored in stored_versions(db, newest.item_id)}
         if newest is file_version and _has_same_metadata(old_file, file_version, item):
             return parsed
     is_retitled = _collapse_whitespace(old_file.title) != newest_item.title
-    has_new_own_title = parsed.media_type in _TITLED_MEDIA_TYPES and parsed.title != old_text.title
-    # A wiki's page may have its title from its name.
-    has_new_own_title = has_new_own_title and bool(parsed.stated_title or parsed.title != old_file.title)
+    old_titles.update(_collapse_whitespace(file.title) for file in (old_text, old_file))
+    has_new_own_title = (
+        parsed.media_type in _TITLED_MEDIA_TYPES and _collapse_whitespace(parsed.title) not in old_titles
+    )
     kind = Kind(newest.kind)
     old_tags, new_tags = (apply_renamings(db, file.tags, newest_item.tags) for file in (old_file, parsed))
     removed_tags = {*item.tags, *old_tags} - set(newest_item.tags)
@@ -119,12 +125,12 @@ def _reconstruct_old_file(
     item: Item,
     path: Path,
     digest: bytes,
-    new_tags: tuple[str, ...],
+    new_file: ParsedContent,
 ) -> ParsedContent | None:
-    """Rebuild a file as it was when the user last published it. `new_tags` are those that it has now."""
+    """Rebuild a file as it was when the user last published it. `new_file` is what it has now."""
     # Guess the file's metadata until the hash matches.
     max_guesses = max(16, _MAX_HASHED_BYTES // (len(old_text.data or b"") + 1024))
-    for number, guess in enumerate(_guess_old_metadata(old_text, file_version, item, new_tags)):
+    for number, guess in enumerate(_guess_old_metadata(old_text, file_version, item, new_file)):
         if number >= max_guesses:
             return None
         if digest_of_file(path, guess) == digest:
@@ -133,7 +139,7 @@ def _reconstruct_old_file(
 
 
 def _guess_old_metadata(
-    old_text: ParsedContent, file_version: Record, item: Item, new_tags: tuple[str, ...]
+    old_text: ParsedContent, file_version: Record, item: Item, new_file: ParsedContent
 ) -> Iterator[ParsedContent]:
     """Yield guesses at the metadata that a file had when it was last published. The best guess is first."""
     media_type = old_text.media_type if item.payload is None else item.payload.type
@@ -141,13 +147,14 @@ def _guess_old_metadata(
     heading = _LEGACY_HEADING_PATTERN.search(text)
     titles = (
         item.title,
+        new_file.title,
         old_text.title,
         Path(item.name or "").stem,
         heading[1].strip() if heading else first_line(text),
     )
     # The file may still have a tag that the user has removed from its item.
     tag_guesses = dict.fromkeys(
-        (item.tags, new_tags, *(item.tags[:count] for count in reversed(range(len(item.tags)))))
+        (item.tags, new_file.tags, *(item.tags[:count] for count in reversed(range(len(item.tags)))))
     )
     for kind, dated, title, lang, tags in product(
         dict.fromkeys((Kind(file_version.kind), old_text.kind)),
