@@ -228,6 +228,18 @@ def choose_link_targets(
     return {href: targets.get(href, NOWHERE) for href in hrefs if href in targets or path is not None}
 
 
+def keep_earlier_targets(db: sqlite3.Connection, targets: Targets, base_ids: Iterable[Cid]) -> Targets:
+    """Give the links for which an import has found no file the targets that they had in `base_ids`."""
+    hrefs = list(targets)
+    kept_targets = dict(targets)
+    for cid in base_ids:
+        dead = [href for href in hrefs if kept_targets[href] == NOWHERE]
+        if dead and (version := get_record(db, cid)) is not None:
+            inherited = _inherited_targets(db, version.record, hrefs, dead, may_guess=False)
+            kept_targets |= {href: target for href, target in inherited.items() if not is_open(target)}
+    return kept_targets
+
+
 def _inherited_targets(
     db: sqlite3.Connection,
     record: Record,

@@ -20,6 +20,7 @@ from pknd.items.links.tables import (
     add_title_targets,
     choose_link_targets,
     handle_of,
+    keep_earlier_targets,
     with_link_table,
 )
 from pknd.items.links.targets import hrefs_of
@@ -114,7 +115,7 @@ class BodyCompleter:
             return with_link_table(body, self._for_readers(db, targets), draft.item), None
         if not self._hrefs:
             return body, None
-        targets = self._for_readers(db, draft.targets or self._choose_targets(db))
+        targets = self._for_readers(db, self._choose_targets(db))
         owner = owner_of(db, draft.item) if draft.item else None
         origin = LinkOrigin(self._env.keys.author, draft.audience, body.path or TOP, owner)
         targets, relinked_text = self._retarget_reused_titles(db, targets, origin)
@@ -129,6 +130,8 @@ class BodyCompleter:
     def _choose_targets(self, db: sqlite3.Connection) -> Targets:
         """Resolve the links by the files on disk, and by the versions that the draft builds on."""
         draft = self._draft
+        if draft.targets:
+            return keep_earlier_targets(db, draft.targets, draft.replaces)
         path = draft.link_base_path if draft.source is None else draft.source.path
         is_from_file = path is not None
         if not is_from_file and draft.item and not draft.is_by_others:
