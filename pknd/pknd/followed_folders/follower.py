@@ -408,6 +408,7 @@ class FolderFollower:
             if self.state != AWAY:
                 await self._publish(self._debouncer.settled_files(now), now)
                 await self._relink_notes()
+                await self._reread_restored()
         elif self._needs_rescan:
             self._debouncer.update(
                 await run_in_own_thread(partial(read_file_states, self._debouncer.waiting_files)), now
@@ -456,6 +457,19 @@ class FolderFollower:
             log.event("folder.not_imported", LogLevel.WARNING, path=root, error=error)
         finally:
             self._stale_count = 0
+
+    async def _reread_restored(self) -> None:
+        """Count the files of restored items as changed, since imports have skipped them meanwhile."""
+        store = self._env.store
+        root = self.folder.path
+        if not (sources := await store.read(partial(with_link_state, folder=root, state=LinkState.RESTORED))):
+            return
+        paths = [source.path for source in sources]
+        stamps = await run_in_own_thread(lambda: set(filter(None, map(read_stamp, paths))))
+        self._known_stamps -= stamps
+        await store.write(partial(forget_stamps, path=root, stamps=stamps))
+        await store.write(partial(set_link_states, states=dict.fromkeys(paths)))
+        self._request_whole_scan()
 
     def _build_request(self, *, prune: bool = False) -> ImportRequest:
         folder = self.folder

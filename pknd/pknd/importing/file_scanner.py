@@ -37,7 +37,7 @@ from pknd.importing.round_trip.unpacked_exports import (
     find_parts_shared_early,
     match_converted_notion_file,
 )
-from pknd.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile, describe_failure
+from pknd.importing.scan import ImportScan, ScannedFile, describe_failure
 from pknd.items.contents.fingerprints import FingerprintIndex
 from pknd.items.contents.saved_files import SavedFiles
 from pknd.items.links.file_names import mention_keys
@@ -50,6 +50,7 @@ from pknd.items.links.targets import (
 from pknd.items.publishing.attachments import MARKUP_SUFFIXES
 from pknd.items.publishing.drafts import content_warnings
 from pknd.items.publishing.uploads import is_uploaded
+from pknd.items.sources.file_matcher import MAY_BE_RENAMED
 from pknd.items.sources.files import digest_of_file, snapshot_file
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import choose_audience, clamp_audience, widens_audience

@@ -64,8 +64,6 @@ from pknd.storage.store.sources.source_files import (
     SourceFile,
 )
 
-MAY_BE_RENAMED = "it is much like a missing note that had other readers"
-
 
 @value_class
 class OpenGuess:

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import sqlite3
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -29,7 +29,7 @@ from pkn_protocol.control.items import (
 from pkn_protocol.control.items import Comment as CommentShape
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.referrals import Passing
-from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step, joined
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.titles import MAX_TITLES, Titles, TitlesRequest
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
@@ -56,7 +56,7 @@ from pknd.items.deleting.erasing import ErasureService
 from pknd.items.deleting.old_versions import OldVersions
 from pknd.items.deleting.retract import Retractor
 from pknd.items.deleting.service import DeletionService
-from pknd.items.editing.attaching import AttachmentService, EditWithFiles
+from pknd.items.editing.attaching import AttachmentService, EditWithFiles, markdown_of
 from pknd.items.editing.document_pages import DocumentConverter
 from pknd.items.editing.edit import apply_edit, expand_append
 from pknd.items.editing.file_merges import MERGED_MESSAGE, merge_with_edits
@@ -114,7 +114,7 @@ from pknd.items.remarks.verdicts import find_texts_to_review
 from pknd.items.remarks.views import describe_comments, with_remark_details
 from pknd.items.sign_offs.ledger import read_sign_off_status
 from pknd.items.sources.files import find_source_path, warn_of_source_file
-from pknd.items.sources.note_pictures import find_pictures, is_picture_due
+from pknd.items.sources.note_pictures import find_outdated_readers, find_pictures, is_picture_due
 from pknd.items.sources.older_copies import list_shared_copies, warn_of_older_copies
 from pknd.items.sources.publish import Amendment, UnchangedItem, is_piped_mail, prepare_publication
 from pknd.items.versions.author_view import read_author_payload, with_hidden_comments
@@ -133,7 +133,7 @@ from pknd.items.versions.suggestion_views import with_edit_rights
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.circles.members.offered_teams import check_team_offer, list_offered_teams
 from pknd.social.people.petnames import warn_of_lost_key
-from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.own_sets import notices_on_readers
 from pknd.social.trust.references import find_person
@@ -238,22 +238,61 @@ class Items:
             published = await retry_on_conflict(partial(self._publish, request, amend))
         if request.path is None or request.copy:
             return published
-        return await asyncio.to_thread(self._add_file_details, published, Path(request.path))
-
-    def _add_file_details(self, published: Published, file: Path) -> Published:
-        """Add to a reply the file's older copies, and the pictures that its readers lack. Blocking."""
-        store = self._env.store
-        view = self._people.view
-        path = canonical_path(file)
-        version = store.read_blocking(partial(get_record, cid=parse_cid(published.id)))
+        path = await asyncio.to_thread(canonical_path, Path(request.path))
+        version = await self._env.store.read(partial(get_record, cid=parse_cid(published.id)))
         if version is None:
             return published
         pictures = {}
         if is_note_name(path.name):
-            text = store.read_blocking(
-                lambda db: read_text(db, store.files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
-            )
-            pictures = find_pictures(path, text or "")
+            pictures = await asyncio.to_thread(self._find_pictures, version.record, path.parent)
+        if pictures and not request.keeps_pictures:
+            notes = await self._update_pictures(version.record, pictures, keep_metadata=request.keep_metadata)
+            published = replace(published, warnings=(*published.warnings, *notes))
+        return await asyncio.to_thread(self._add_file_details, published, request, version, path, pictures)
+
+    def _find_pictures(self, note: Record, folder: Path) -> dict[Path, int]:
+        store = self._env.store
+        text = store.read_blocking(
+            lambda db: read_text(db, store.files, note, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        )
+        return find_pictures(folder, text or "")
+
+    async def _update_pictures(
+        self, note: Record, paths: Iterable[Path], *, keep_metadata: bool = False
+    ) -> list[str]:
+        """Give a note's readers the changes of the pictures that they have. Return notices for the user."""
+        audience = note.audience or PUBLIC
+        readers_by_path = await asyncio.to_thread(
+            self._env.store.read_blocking,
+            lambda db: {path: find_outdated_readers(db, note, path) for path in paths},
+        )
+        notices: list[str] = []
+        for path, readers in readers_by_path.items():
+            if readers is None or widens_audience(readers, audience, self._people.view):
+                continue
+            if readers != audience:
+                notices.append(f'"{path.name}" has changed, but has more readers; publish it by itself')
+                continue
+            request = PublishRequest(str(path), audience=audience, keep_metadata=keep_metadata)
+            try:
+                picture = await retry_on_conflict(partial(self._publish, request, None, is_named=False))
+            except DomainError as error:
+                notices.append(joined(f'its readers keep the old "{path.name}"', error.line(), ": "))
+            else:
+                notices += (f'the changed "{path.name}" went along, for the same readers', *picture.warnings)
+        return notices
+
+    def _add_file_details(
+        self,
+        published: Published,
+        request: PublishRequest,
+        version: StoredRecord,
+        path: Path,
+        pictures: Mapping[Path, int],
+    ) -> Published:
+        """Add to a reply the file's older copies, and the pictures that its readers lack. Blocking."""
+        store = self._env.store
+        view = self._people.view
 
         def complete(db: sqlite3.Connection) -> Published:
             is_due = partial(is_picture_due, db, view, version.record.audience or PUBLIC)
@@ -261,7 +300,7 @@ class Items:
                 () if published.unchanged else warn_of_older_copies(db, store.files, view, version, path)
             )
             is_new = published.id == published.item and not published.unchanged
-            is_made_private = is_new and version.record.audience == PRIVATE
+            is_made_private = (is_new or request.audience) and version.record.audience == PRIVATE
             copies = list_shared_copies(db, view, version, path) if is_made_private else []
             return replace(
                 published,
@@ -273,7 +312,9 @@ class Items:
 
         return store.read_blocking(complete)
 
-    async def _publish(self, request: PublishRequest, amend: Amendment | None) -> Published:
+    async def _publish(
+        self, request: PublishRequest, amend: Amendment | None, *, is_named: bool = True
+    ) -> Published:
         default_audience = self._config.config.default_audience
         publisher = self._publisher
         if self._config.is_set("default_audience"):
@@ -307,14 +348,16 @@ class Items:
                 await publisher.commit(prepared.properties)
             if matched_sources := prepared.matched_sources:
                 await self._env.store.write(lambda db: put_sources(db, matched_sources))
-            await self._mark_file_not_attachment(request, prepared.record)
+            if is_named:
+                await self._mark_file_not_attachment(request, prepared.record)
             return await self.build_publish_reply(prepared.record, prepared.warnings, unchanged=True)
         publication_plan, signed_draft = prepared
         draft = signed_draft.draft
         if draft.item is None:
             check_team_offer(self._people.view, request, draft.audience, draft.parsed.audience)
         await publisher.commit([signed_draft])
-        await self._mark_file_not_attachment(request, signed_draft.record)
+        if is_named:
+            await self._mark_file_not_attachment(request, signed_draft.record)
         extra_warnings: tuple[str, ...] = ()
         # A conflict is left out here, since the warnings on any new version report it.
         if signed_draft.draft.item is not None and signed_draft.draft.source is not None:
@@ -392,7 +435,10 @@ class Items:
         origin: ContentOrigin,
     ) -> Published:
         change = EditWithFiles(request)
+        pictures = {}
         if request.files_in and await self.attaching.may_embed_files(request):
+            folder = await asyncio.to_thread(canonical_path, Path(request.files_in))
+            pictures = await asyncio.to_thread(find_pictures, folder, await markdown_of(request))
             target = await self._env.store.read(lambda db: find_record(db, ref))
             change = await self.attaching.attach_from_disk(target, request)
         if suggestion is None:
@@ -406,7 +452,12 @@ class Items:
             suggestion,
         )
         await change.publish_files()
-        return replace(publish_reply, warnings=(*change.warnings, *publish_reply.warnings))
+        notes = list(change.warnings)
+        if pictures and (
+            edited := await self._env.store.read(partial(get_record, cid=parse_cid(publish_reply.id)))
+        ):
+            notes += await self._update_pictures(edited.record, pictures)
+        return replace(publish_reply, warnings=(*notes, *publish_reply.warnings))
 
     async def _edit(
         self,

@@ -39,6 +39,55 @@ def test_each_note_keeps_the_copy_of_a_picture_that_its_readers_have(trio, tmp_p
     assert (summary["imported"], summary["linked"], summary["left"]) == (0, 0, [])
 
 
+def test_a_changed_picture_goes_along_for_its_notes_readers(trio, tmp_path):
+    anna, ben, carla = trio
+    walk, ride = (
+        str(write(tmp_path, {f"{name}.md": f"# {name}\n\n![](map.png)\n"}) / f"{name}.md")
+        for name in ("Walk", "Ride")
+    )
+
+    def list_widths():
+        settle()
+        return [reader.pkn("show", "map.png")["width"] for reader in (ben, carla)]
+
+    save_picture(tmp_path / "map.png", 20)
+    anna.pkn("publish", walk, "--to", "Ben", "--pictures")
+    anna.pkn("publish", ride, "--to", "Carla", "--pictures", "--yes")
+    save_picture(tmp_path / "map.png", 30)
+    anna.pkn("publish", walk, "--no-pictures")
+    assert list_widths() == [20, 20]
+    assert '"map.png" went along' in anna.run("publish", walk).stderr
+    assert list_widths() == [30, 20]
+    write(tmp_path, {"Ride.md": "# Ride\n\nPainted over.\n\n![](map.png)\n"})
+    anna.pkn("edit", "Ride", ride)
+    assert list_widths() == [30, 30]
+    anna.pkn("publish", save_picture(tmp_path / "sign.png", 20), "--to", "public")
+    write(tmp_path, {"Walk.md": "# Walk\n\n![](map.png) ![](sign.png)\n"})
+    save_picture(tmp_path / "sign.png", 30)
+    assert "has more readers" in anna.run("publish", walk).stderr
+    assert anna.pkn("show", "sign.png")["width"] == 20
+
+
+def test_naming_earlier_readers_updates_their_item_alone(trio, tmp_path):
+    anna, ben, carla = trio
+    path = str(write(tmp_path, {"prices.md": note("Prices", "It costs walnuts.")}) / "prices.md")
+    first = anna.pkn("publish", path, "--to", "Ben")["item"]
+    anna.pkn("publish", path, "--to", "Carla", "--yes")
+    assert anna.pkn("publish", path, "--to", "Ben")["unchanged"]
+    anna.pkn("edit", first, "--append", "Ben pays in autumn.")
+    write(
+        tmp_path,
+        {"prices.md": note("Prices", "It costs walnuts.").replace("Prices\n", "Prices\n\nDearer.\n")},
+    )
+    anna.pkn("import", path, "--to", "Carla", "--yes")
+    settle()
+    assert reads(carla, "dearer") and not reads(ben, "dearer")
+    assert anna.pkn("publish", path, "--to", "Ben")["item"] == first
+    settle()
+    assert reads(ben, "dearer") and reads(ben, "autumn") and not reads(carla, "autumn")
+    assert [len(reader.pkn("list")["items"]) for reader in (ben, carla)] == [1, 1]
+
+
 def test_one_more_name_moves_the_item_after_the_files_changes(trio, tmp_path):
     anna, ben, carla = trio
     text = "# Plan\n\nFriday, and a teapot for Carla.\nPassword: Tulpe-4471-Regen\n"

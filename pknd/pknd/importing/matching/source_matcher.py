@@ -19,14 +19,15 @@ from pknd.importing.scan import ImportScan, ScannedFile
 from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.sources.circle_items import link_to_existing_item
 from pknd.items.sources.existing_items import ExistingItemMatcher, has_content
-from pknd.items.sources.file_matcher import FileMatcher
+from pknd.items.sources.file_matcher import FileMatcher, list_vanished_beside
 from pknd.items.sources.files import digest_of_file, find_source, snapshot_file
 from pknd.social.trust.audiences import widens_audience
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.storage.store.sources.gone_files import with_fate
-from pknd.storage.store.sources.source_files import Fate, Source, SourceFile, source_at
+from pknd.storage.store.sources.source_files import Fate, Source, SourceFile, source_at, sources_below
 from pknd.storage.store.sources.uploads import namesakes_without_file
 
 _UNPROVEN = Wait(
@@ -141,7 +142,13 @@ class SourceMatcher:
         def read_text(path: Path) -> str:
             return self._read_text(files[path]) if path in files else later_texts[path]
 
-        matcher = FileMatcher(db, blocks, self._people, scan.roots, read_text, scan.usual_audience)
+        def read_document(path: Path) -> str:
+            return self._read_text(files[path], extracts=True) if path in files else ""
+
+        taken = (file.source for file in scan.files.values() if file.source and file.file.path not in files)
+        matcher = FileMatcher(
+            db, blocks, self._people, scan.roots, read_text, scan.usual_audience, read_document, taken
+        )
         for path, file in files.items():
             # A copy of a moved folder's file may have found the item by its content.
             is_moved = path in former_paths and former_paths[path] not in self.matched_paths
@@ -154,9 +161,13 @@ class SourceMatcher:
             if (occupant or has_vanished or has_replaced) and (later := self._read_later(path, occupant)):
                 later_file, later_texts[path] = later
                 matcher.add(later_file, occupant)
-        taken = (file.source for file in scan.files.values() if file.source and file.file.path not in files)
         new_files = [file for path, file in files.items() if not file.source and path not in matcher.matches]
-        matcher.finish(missing, taken, list(self._list_uploads(db, new_files)))
+        # These may have been renamed, but the import does not count them as gone.
+        absent = [
+            *list_vanished_beside(db, scan.named_paths.intersection(matcher.open_files)),
+            *self._list_absent_entries(db, matcher.open_files),
+        ]
+        matcher.finish([*missing, *absent], list(self._list_uploads(db, new_files)))
 
         self.later_matches = {path: source for path, source in matcher.matches.items() if path in later_texts}
         self.lookalikes = matcher.lookalikes
@@ -165,21 +176,36 @@ class SourceMatcher:
                 self.assigned[path] = source
         self.matched_paths.update(path for path, file in files.items() if file.stored_source)
         reread(db, blocks, [files[path].number for path in self.assigned])
-        numbers = (files[path].number for path in matcher.unproven & files.keys())
+        # The choice of the earlier zip has shown that its entries are the same files.
+        proven = {path for path in files if path.parent in ZIPPED_FOLDERS and path not in self.assigned}
+        numbers = (files[path].number for path in (matcher.unproven - proven) & files.keys())
         scan.add_limits((number, _UNPROVEN) for number in numbers if self._lacks_consent(db, number))
 
     def _is_open(self, file: ScannedFile) -> bool:
         """Tell whether a file's item may depend on the other files."""
-        if file.export_match or file.is_separate_copy or not self._scan.is_on_disk(file):
+        is_own_file = file.file.path.parent in ZIPPED_FOLDERS or self._scan.is_on_disk(file)
+        if file.export_match or file.is_separate_copy or not is_own_file:
             return False
         return file.source is None or (file.source == file.stored_source and file.is_changed)
 
-    def _read_text(self, file: ScannedFile) -> str:
+    def _list_absent_entries(self, db: sqlite3.Connection, paths: Iterable[Path]) -> Iterator[Source]:
+        """Yield the items of the entries that an earlier copy of these files' zip had, and this one lacks."""
+        archives = {_archive_of(path) for path in paths if path.parent in ZIPPED_FOLDERS}
+        scan = self._scan
+        present = {scan.converted.stable_path(Path(path)) for path in scan.name_index.paths if archives}
+        for folder in {folder for folder, _ in archives}:
+            for source in sources_below(db, folder):
+                if _archive_of(source.path) in archives and source.path not in present:
+                    yield source
+
+    def _read_text(self, file: ScannedFile, *, extracts: bool = False) -> str:
         try:
             parsed = self._scan.parsed_content(file.number)
         except DomainError:
             return ""  # Writing the file reports it.
         self._scan.content_cache.put(file.number, parsed)
+        if extracts:
+            parsed = self._job.cache.documents.complete(file.file.path, file.file.digest, parsed, keep=True)
         return parsed.text or ""
 
     def _read_later(self, path: Path, occupant: Source | None) -> tuple[SourceFile, str] | None:
@@ -237,3 +263,8 @@ class SourceMatcher:
         with suppress(DomainError, OSError):  # Such a file cannot be written either.
             return not (version and has_content(version.record, scan.parsed_content(number)))
         return True
+
+
+def _archive_of(entry: Path) -> tuple[Path, str]:
+    """Name the zip of an entry, as `assign_archive_keys` has put it into the entry's path."""
+    return entry.parent, entry.stem.rpartition("-")[0]

@@ -62,7 +62,7 @@ class UploadMatcher(FileMatcher):
                     self._candidates[payload.size].append((source, version.record))
             # The rules read each open file, which a first upload is spared.
             if missing or self.occupants:
-                self.finish(missing, ())
+                self.finish(missing)
         return {self._numbers[path]: source.item for path, source in self.matches.items()}
 
     def _list_items(self) -> Iterator[Source]:
@@ -78,15 +78,24 @@ class UploadMatcher(FileMatcher):
             for path in self.open_files
             if _top_folder(self._folders[self._numbers[path]]) in new_tops
         }
+
+        def is_in_upload(folder: str) -> bool:
+            return _top_folder(folder) in own_tops and common_folder in trail(folder)
+
         for top, rows in rows_by_top.items():
             # Another top folder comes from elsewhere, unless a new one has most of its files.
             moved_count = sum(name in names_in_new_tops for *_, name in rows)
             is_renamed = top not in (TOP, *own_tops) and 2 * moved_count > len(rows)
             for item, folder, name in rows:
-                is_own = top in own_tops and common_folder in trail(folder)
+                is_own = is_in_upload(folder) or is_in_upload(self._first_folder(item) or folder)
                 if (is_own or is_renamed) and (current := current_version(self.db, item)):
                     version = last_imported_version(self.db, item) or current.record
                     yield Source(self._vanished_file(folder, name), item, version.id)
+
+    def _first_folder(self, item: Cid) -> str | None:
+        """Return the folder that an item had before anybody moved it in pkn."""
+        first_version = get_record(self.db, item)
+        return None if first_version is None else body_of(first_version.record).path
 
     def _vanished_file(self, folder: str, name: str) -> SourceFile:
         """Describe an earlier upload's file, of which only its place in the tree is known.

@@ -7,7 +7,8 @@ from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.limits import Cause
-from pknd.importing.scan import MAY_BE_RENAMED, ImportScan
+from pknd.importing.scan import ImportScan
+from pknd.items.sources.file_matcher import MAY_BE_RENAMED
 from pknd.items.sources.planning import FilePlan
 from pknd.social.trust.audiences import audience_label, check_widening, describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE

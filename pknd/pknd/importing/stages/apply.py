@@ -338,7 +338,9 @@ async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> 
     ]
 
     matched_sources = [
-        plan.source for number, plan in unchanged.items() if number in import_plan.continued and plan.source
+        plan.source
+        for number, plan in unchanged.items()
+        if plan.source and (plan.is_resumed or number in import_plan.continued)
     ]
 
     def update_sources(db: sqlite3.Connection) -> None:

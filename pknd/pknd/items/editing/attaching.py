@@ -155,7 +155,7 @@ class AttachmentService:
         body = version.record.body
         if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
             return EditWithFiles(request)
-        text = await _markdown_of(request)
+        text = await markdown_of(request)
         if not (files := await asyncio.to_thread(lambda: dict(_find_embedded_files(text, Path(folder))))):
             return EditWithFiles(request)
         # A colleague could write the path of any file into a page. So only the user's new links count.
@@ -209,7 +209,7 @@ class AttachmentService:
             files := await store.read(partial(find_stranded_files, page=page, me=self._publisher.people.me))
         ):
             return change
-        text = await _markdown_of(request)
+        text = await markdown_of(request)
         linked_files = await asyncio.to_thread(lambda: linked_ids_in(without_comments(text, "text/markdown")))
         uploads = {
             file: await self._copy_attachment(cid_text(files[file].item), ref, ContentOrigin.TYPED)
@@ -330,7 +330,7 @@ class AttachmentService:
         return ids_by_size
 
 
-async def _markdown_of(request: EditRequest) -> str:
+async def markdown_of(request: EditRequest) -> str:
     """Read the Markdown text of an edit request. Return "" for a file of another type."""
     if request.path is None:
         return request.text or ""

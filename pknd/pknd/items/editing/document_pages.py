@@ -151,15 +151,7 @@ class DocumentConverter:
         )
         publication_plan = await asyncio.to_thread(
             store.read_blocking,  # Such a thread has the request's consent.
-            lambda db: plan_publication(
-                db,
-                store.files,
-                publish_input,
-                request,
-                people=people,
-                default_audience=default_audience,
-                default_lang=publisher.default_lang,
-            ),
+            lambda db: plan_publication(db, store.files, publisher, publish_input, request, default_audience),
         )
         if isinstance(publication_plan, UnchangedItem):
             return ConversionResult(publication_plan.record, publication_plan.warnings, is_unchanged=True)

@@ -42,7 +42,8 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     id.
 
     An item that was imported from the same path matches first. Failing that, an item with the same folder and
-    name matches. Items outside the trash are preferred. A file that fits several items equally well gets no
+    name matches. Outside teams, where versions have no hash of their path, one that was in that folder before
+    matches last. Items outside the trash are preferred. A file that fits several items equally well gets no
     match. No item is matched to two files.
     """
     names = [(key,) for key in {name_key(name) for _, name in files.values()}]
@@ -61,7 +62,14 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
             by_name[source_hash(path_of_folder_key(folder), name)].append(Cid(item))
     matches: dict[int, Cid] = {}
     matched_items = set[Cid]()
-    for index in (by_source, by_name):
+
+    def list_indexes() -> Iterator[Mapping[bytes, list[Cid]]]:
+        yield by_source
+        yield by_name
+        if circle in AUDIENCES and len(matches) < len(files):
+            yield _index_by_former_folders(db, {item for item, *_ in rows} - matched_items)
+
+    for index in list_indexes():
         for key, path_hash in path_hashes.items():
             unmatched_items = [item for item in index.get(path_hash, ()) if item not in matched_items]
             preferred_items = [item for item in unmatched_items if is_live[item]] or unmatched_items
@@ -69,6 +77,15 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
                 matches[key] = preferred_items[0]
                 matched_items.add(preferred_items[0])
     return matches
+
+
+def _index_by_former_folders(db: sqlite3.Connection, items: Collection[Cid]) -> dict[bytes, list[Cid]]:
+    index = defaultdict[bytes, list[Cid]](list)
+    for item in items:
+        bodies = (body_of(stored.record) for stored in stored_versions(db, item) if stored.shown)
+        for path_hash in {source_hash(body.path or TOP, body.name) for body in bodies if body.name}:
+            index[path_hash].append(item)
+    return index
 
 
 def find_ended_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> set[int]:

@@ -4,14 +4,12 @@ import sqlite3
 from dataclasses import replace
 from functools import cache, partial
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.ancestry import Ancestry
-from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.parsed_content import LARGE_FILE_BYTES, ParsedContent
 from pknd.items.contents.hidden_comments import insertions_of, strip_hidden_comments
@@ -19,7 +17,7 @@ from pknd.items.contents.inline_photos import find_inline_originals
 from pknd.items.contents.payloads import is_content_of, possible_sizes, removed_parts_in_file
 from pknd.items.contents.removed_parts import removed_parts_of
 from pknd.items.publishing.uploads import is_uploaded
-from pknd.items.sources.files import LOCATION_LEAK_DIGEST, is_distinctive, may_have_moved
+from pknd.items.sources.files import LOCATION_LEAK_DIGEST, may_have_moved
 from pknd.items.sources.renamed_tags import apply_renamings
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.items.audience_changes import current_item_id
@@ -28,14 +26,7 @@ from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_re
 from pknd.storage.store.settings import LACKS_REMOVED_PARTS
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.recovery import recovery_progress
-from pknd.storage.store.sources.source_files import (
-    Fate,
-    Source,
-    SourceFile,
-    sources_larger_than,
-    sources_of,
-    sources_with_content,
-)
+from pknd.storage.store.sources.source_files import Source, SourceFile, sources_larger_than, sources_of
 
 
 class ExistingItemMatcher:
@@ -93,28 +84,6 @@ class ExistingItemMatcher:
                 source = Source(replace(file, digest=digest), record.item_id, record.id)
                 self.matched_sources.append(source)
                 return source
-        return None
-
-    def match_gone_file(self, db: sqlite3.Connection, file: SourceFile) -> Source | None:
-        """Find an item outside the trash whose gone file had this content.
-
-        Raises:
-            DomainError: the item waits for this file. Only an import decides for whom it returns.
-        """
-        sources = sources_with_content(db, file.content) if file.content else []
-        for source in sources:
-            is_known = is_distinctive(file.content or b"") or source.path.name == file.path.name
-            if not (source.gone and is_known):
-                continue
-            state = state_of(db, source.item)
-            if source.fate is Fate.ASKED or state.waits_for_file:
-                place = "is in the trash" if state.is_trashed else "waits for your answer"
-                problem = f"{state.text_merge.title!r} {place}, since this file was gone"
-                raise DomainError(ErrorCode.CONFLICT, problem, "import the file to bring it back")
-            if not state.is_trashed:
-                digest = source.digest if source.path.name == file.path.name else b""
-                self.matched_sources.append(Source(replace(file, digest=digest), source.item, source.record))
-                return self.matched_sources[-1]
         return None
 
     def advance_source(

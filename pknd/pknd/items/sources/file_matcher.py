@@ -8,6 +8,7 @@ from functools import cache, cached_property
 from itertools import chain, islice
 from pathlib import Path
 
+from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.items.sources.carry_over import published_text
 from pknd.items.sources.files import common_tail_length, is_distinctive, may_have_moved
 from pknd.items.sources.similar_texts import ComparedText, is_edit, resemble, score_renaming
@@ -15,13 +16,16 @@ from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.index.document_texts import document_text
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.sources.canonical_paths import are_distinct_entries, is_export_entry
 from pknd.storage.store.sources.gone_files import gone_below, gone_from
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
     audience_of_source,
     has_sources,
+    names_in_folder,
     source_at,
     source_paths_below,
     sources_below,
@@ -29,12 +33,29 @@ from pknd.storage.store.sources.source_files import (
     sources_with_digest,
 )
 
+MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 _MAX_COMPARED_TEXTS = 1000
 """The most missing and gone notes in which a renamed one is sought. The latest come first."""
 _MAX_COMPARED_PAIRS = 200_000
 """Beyond this, a file is compared only with the vanished notes of its name."""
 _MAX_FORM_SAMPLES = 200
 """The most notes to read for the lines that come from templates."""
+
+
+def list_vanished_beside(db: sqlite3.Connection, files: Iterable[Path]) -> list[Source]:
+    """List the items whose files have left the folders of these single files. Blocking."""
+    vanished: list[Source] = []
+    for folder in sorted({file.parent for file in files}):
+        known_names = names_in_folder(db, folder)
+        try:
+            present = set(os.listdir(folder)) if known_names else set()  # noqa: PTH208 - names are quicker
+        except OSError:
+            continue  # No file of an unreadable folder is certainly missing.
+        for name in sorted(known_names - present):
+            path = folder / name
+            if present.isdisjoint(cloud_placeholder_names(name)) and not os.path.lexists(path):
+                vanished += filter(None, (source_at(db, path), *gone_from(db, path)))
+    return vanished
 
 
 class FileMatcher:
@@ -58,7 +79,10 @@ class FileMatcher:
         roots: Collection[Path],
         read_text: Callable[[Path], str],
         usual_audience: Callable[[Path], str],
+        read_document: Callable[[Path], str] = lambda _: "",
+        taken: Iterable[Source] = (),
     ) -> None:
+        """Prepare to match. `read_document` extracts words, and `taken` are the items of the other files."""
         self.matches: dict[Path, Source] = {}
         self.unproven: set[Path] = set()
         """The matched files for which only the path speaks, or only the text. They get no more readers."""
@@ -72,10 +96,11 @@ class FileMatcher:
         self._people = people
         self._roots = roots
         self._usual_audience = usual_audience
+        self._read_document = read_document
         self._new_text = cache(lambda path: ComparedText(read_text(path)))
         self._old_text = cache(lambda source: ComparedText(published_text(db, blocks, source)))
         self._audience = cache(lambda source: audience_of_source(db, source) or PRIVATE)
-        self._claimed_items: set[bytes] = set()
+        self._claimed_items = {source.item for source in taken}
 
     def add(self, file: SourceFile, occupant: Source | None) -> None:
         """Add a file with the item that its path has, if any, and apply the first rule."""
@@ -90,25 +115,24 @@ class FileMatcher:
         else:
             self.occupants[path] = occupant
 
-    def finish(
-        self, missing: Sequence[Source], taken: Iterable[Source], uploads: Sequence[Source] = ()
-    ) -> None:
+    def finish(self, missing: Sequence[Source], uploads: Sequence[Source] = ()) -> None:
         """Apply the other rules.
 
-        `missing` are the items whose files are not at their paths, and `taken` those of the other files.
-        `uploads` are items without a file, which only a file of their name can get.
+        `missing` are the items whose files are not at their paths. `uploads` are items without a file, which
+        only a file of their name can get.
         """
         if not self.open_files or not (missing or uploads or self.occupants or has_sources(self.db)):
             return
-        self._claimed_items.update(source.item for source in taken)
         self._match_equal_contents(uploads)
-        vanished = self._list_vanished(missing) if self.open_files else []
+        has_text = any(self._new_text(path).phrases for path in self.open_files)
+        vanished = self._list_vanished(missing) if has_text else []
         for path, occupant in self.occupants.items():
             if path in self.open_files and self._is_free(occupant):
                 narrower = self._find_narrower(
                     path, self._audience(occupant), filter(self._is_free, vanished)
                 )
-                self._bind(path, narrower or occupant, is_proven=False)
+                is_proven = narrower is None and self._is_same_document(occupant, path)
+                self._bind(path, narrower or occupant, is_proven=is_proven)
         self._match_similar_texts([*vanished, *uploads])
         self.lookalikes = {
             path
@@ -139,6 +163,13 @@ class FileMatcher:
         old, new = self._old_text(source), self._new_text(path)
         return not self.has_more_readers(source, path) or is_edit(old, new, self._common_lines)
 
+    def _is_same_document(self, source: Source, path: Path) -> bool:
+        """Tell whether a document has kept its item's words. It is read only if that matters."""
+        version = current_version(self.db, source.item) if self.has_more_readers(source, path) else None
+        if version is None or (old := document_text(self.db, version.rowid)) is None:
+            return False
+        return is_edit(ComparedText(old.text), ComparedText(self._read_document(path)), ())
+
     def _match_equal_contents(self, uploads: Sequence[Source]) -> None:
         uploads_by_digest = defaultdict[bytes, list[Source]](list)
         for upload in uploads:
@@ -158,7 +189,7 @@ class FileMatcher:
             )
         )
         for path, source in pairs:
-            is_nearby = any(map(source.path.is_relative_to, self._roots))
+            is_nearby = any(map(source.path.is_relative_to, (path.parent, *self._roots)))
             if (
                 path in self.open_files
                 and self._is_free(source)
@@ -216,7 +247,7 @@ class FileMatcher:
 
     def _score(self, source: Source, path: Path) -> float:
         is_upload = not source.path.is_absolute()
-        if is_upload and source.path.name != path.name:
+        if (is_upload and source.path.name != path.name) or are_distinct_entries(source.path, path):
             return 0
         if source.path != path and not self._may_return(source, path):
             return 0
@@ -241,5 +272,8 @@ class FileMatcher:
         return (
             source
             for source in chain(filter(None, templates), neighbours)
-            if source.path not in changed_paths and os.path.lexists(source.path)
+            if source.path not in changed_paths and self._is_present(source)
         )
+
+    def _is_present(self, source: Source) -> bool:
+        return not self._is_free(source) if is_export_entry(source.path) else os.path.lexists(source.path)

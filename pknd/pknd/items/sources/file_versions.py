@@ -1,6 +1,8 @@
 """Tracking of the versions of an item that were imported from a file, as opposed to edited in pkn."""
 
 import sqlite3
+from operator import itemgetter
+from pathlib import Path
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
@@ -14,10 +16,14 @@ from pknd.items.sources.carry_over import parse_stored_text
 from pknd.items.sources.files import digest_of_content
 from pknd.items.versions.item_text import load_versions
 from pknd.items.versions.successors import find_replaced_ids
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.deleting.drops import dropped_versions
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import earlier_notices, get_record, stored_versions
-from pknd.storage.store.sources.source_files import Source
+from pknd.storage.store.sources.former_items import former_rows_below
+from pknd.storage.store.sources.source_files import Source, SourceFile
 
 
 def own_heads(db: sqlite3.Connection, state: ItemState, me: AuthorId) -> list[Record]:
@@ -54,6 +60,28 @@ def versions_replaced_by_file(
         head.id for head in own_heads(db, state, me) if parse_stored_text(db, files, head) == stored_content
     ]
     return find_replaced_ids(db, [source.record, *same_text_ids])
+
+
+def find_former_source(db: sqlite3.Connection, path: Path, audience: str) -> Source | None:
+    """Find the newest item that a file had for this very audience, before it went to other readers."""
+    found = []
+    for row in former_rows_below(db, path):
+        item = current_item_id(db, row.item)
+        state = state_of(db, item)
+        version = current_version(db, item)
+        if version is None or state.is_trashed or state.ended or not state.heads:
+            continue
+        if (version.record.audience or PUBLIC) != audience:
+            continue
+        if row.record and item == row.item:
+            base = Cid(row.record)
+        elif state.circle is None:
+            base = version.record.id
+        else:
+            # Colleagues' edits must stay current.
+            base = imported.id if (imported := last_imported_version(db, item)) else item
+        found.append((state.created_at, Source(SourceFile(path, row.digest, row.content), item, base)))
+    return max(found, key=itemgetter(0))[1] if found else None
 
 
 def last_imported_version(db: sqlite3.Connection, item: Cid) -> Record | None:

@@ -10,7 +10,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import format_path
 from pknd.items.versions.editors import editing_mode
-from pknd.social.trust.audiences import describe_audience
+from pknd.social.trust.audiences import audience_label, describe_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -46,10 +46,10 @@ def warn_of_older_copies(
         return  # The advice would share what the user has just kept to herself.
     for copy in list_shared_copies(db, view, version, path):
         if _differs(db, files, copy, version):
-            readers = describe_audience(view, copy.record.audience or PUBLIC)
-            step = NextStep(
-                Step.UPDATE_COPY, {"item": cid_text(copy.record.item_id), "file": format_path(path)}
-            )
+            audience = copy.record.audience or PUBLIC
+            readers = describe_audience(view, audience)
+            facts = {"item": cid_text(copy.record.item_id), "file": format_path(path)}
+            step = NextStep(Step.UPDATE_COPY, facts | {"audience": audience_label(view, audience)})
             yield Notice(f"the copy for {readers} still has an older content", step)
 
 

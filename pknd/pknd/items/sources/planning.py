@@ -29,7 +29,12 @@ from pknd.items.sources.carry_over import carry_over_metadata
 from pknd.items.sources.converted_files import is_converted
 from pknd.items.sources.erased_words import ENDED_NOTICE, erasure_level_for_file, may_have_erased_words
 from pknd.items.sources.existing_items import has_content, is_file_of
-from pknd.items.sources.file_versions import own_heads, stable_source_hash, versions_replaced_by_file
+from pknd.items.sources.file_versions import (
+    find_former_source,
+    own_heads,
+    stable_source_hash,
+    versions_replaced_by_file,
+)
 from pknd.items.sources.files import (
     LOCATION_LEAK_DIGEST,
     MERGED_BOOKMARK_DIGEST,
@@ -154,6 +159,7 @@ class FilePlan:
     merged_versions: tuple[Cid, ...] = ()  # the further versions that pkn wrote the file from
     lacks_hidden_comments: bool = False  # as a file of a team's export does
     is_relocated: bool = False  # the source gets its new path before anything is written
+    is_resumed: bool = False  # `source` is an earlier item of the file, which gets the file back
 
     @property
     def has_moved(self) -> bool:
@@ -186,11 +192,13 @@ def plan_file(
     people: PeopleView,
     *,
     keep_metadata: bool = False,
+    is_named: bool = False,
 ) -> FilePlan:
     """Decide how to publish a file: as a new item, as a new version, or not at all.
 
     `source` links the file to the item that it was matched to, if any. `stored_source` is the link that the
-    store held for the file's path at the time of that match.
+    store held for the file's path at the time of that match. If the user has named the file (`is_named`) and
+    readers who have an earlier item of it, that item becomes the plan's `source`.
 
     Raises:
         DomainError: the requested audience does not exist.
@@ -202,6 +210,10 @@ def plan_file(
     state = state_of(db, source.item)
     old_audience = current.record.audience or PUBLIC
     audience, reason = rules.decide(old_audience)
+    is_for_others = is_named and audience == rules.requested != old_audience
+    if is_for_others and (former := find_former_source(db, source.path, audience)):
+        plan = plan_file(db, files, file, rules, former, stored_source, people, keep_metadata=keep_metadata)
+        return replace(plan, is_resumed=plan.source is not None)
     make_plan = partial(FilePlan, preconditions=(precondition, not_ended_or_erased(state)))
     if state.ended:
         # An ended item takes no further version, so the file could only become a new item.

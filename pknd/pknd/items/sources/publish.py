@@ -54,10 +54,10 @@ from pknd.items.publishing.web_pages import WebPage
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.references import parse_item_id
 from pknd.items.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
-from pknd.items.sources.existing_items import ExistingItemMatcher, has_content, is_another_mail
-from pknd.items.sources.file_matcher import FileMatcher
+from pknd.items.sources.existing_items import is_another_mail
+from pknd.items.sources.file_matcher import MAY_BE_RENAMED
 from pknd.items.sources.file_versions import with_source_hash
-from pknd.items.sources.files import find_source, snapshot_file
+from pknd.items.sources.files import snapshot_file
 from pknd.items.sources.planning import (
     LEAVES_TRASH_WARNING,
     AudienceRules,
@@ -66,6 +66,7 @@ from pknd.items.sources.planning import (
     drafts_for_unchanged_file,
     plan_file,
 )
+from pknd.items.sources.single_files import match_single_file
 from pknd.items.versions.editors import check_may_edit, is_own
 from pknd.items.versions.successors import find_replaced_ids
 from pknd.social.trust.audiences import (
@@ -196,19 +197,10 @@ def prepare_publication(
         _resolve_stated_audience(capture_input(request), publisher.people, request.audience),
         web_page=web_page,
     )
-    lang = publisher.default_lang
 
     def plan(content: PublishInput) -> PlannedWrite | UnchangedItem:
         return store.read_blocking(
-            lambda db: plan_publication(
-                db,
-                store.files,
-                content,
-                request,
-                people=publisher.people,
-                default_audience=default_audience,
-                default_lang=lang,
-            )
+            lambda db: plan_publication(db, store.files, publisher, content, request, default_audience)
         )
 
     planned = plan(publish_input)
@@ -285,15 +277,14 @@ def _needs_page(
 def plan_publication(
     db: sqlite3.Connection,
     files: BlockFiles,
+    publisher: Publisher,
     publish_input: PublishInput,
     request: PublishRequest,
-    *,
-    people: PeopleView,
     default_audience: str,
-    default_lang: str,
 ) -> PlannedWrite | UnchangedItem:
     """Decide whether a publish request makes a new item, a new version or no change."""
-    me = people.me
+    people = publisher.people
+    default_lang = publisher.default_lang
     check_audience = partial(
         check_widening,
         people,
@@ -323,19 +314,35 @@ def plan_publication(
             UnsignedVersion(parsed, audience, keep_metadata=request.keep_metadata),
             warn_of_narrowing(parsed, request.audience or default_audience, audience, people),
         )
-    matcher = ExistingItemMatcher(db, me)
-    source = find_source(db, file) or matcher.match_gone_file(db, file)
-    source = (
-        matcher.match_file(db, file, file_content)
-        if source is None
-        else matcher.advance_source(db, source, file, file_content)
+    match = match_single_file(
+        db,
+        files,
+        people,
+        file,
+        file_content,
+        usual_audience=default_audience,
+        extract=publisher.with_media_details,
     )
+    source = match.source
     item = None if source is None else source.item
     file_content = settle_guess(db, files, file_content, item, people, request.audience)
-    rules = AudienceRules(default_audience, request.audience, file_content.audience, may_widen=True)
+    stays_private = match.is_lookalike and not (request.audience or file_content.audience)
+    requested = PRIVATE if stays_private else request.audience
+    rules = AudienceRules(default_audience, requested, file_content.audience, may_widen=True)
     file_plan = plan_file(
-        db, files, file, rules, source, source_at(db, file.path), people, keep_metadata=request.keep_metadata
+        db,
+        files,
+        file,
+        rules,
+        source,
+        source_at(db, file.path),
+        people,
+        keep_metadata=request.keep_metadata,
+        is_named=True,
     )
+    if source is not None and source.gone:
+        # Another file may have its old path by now.
+        file_plan = replace(file_plan, is_relocated=True)
     if file_plan.current_id is None:
         check_audience(
             file_plan.left or PUBLIC,
@@ -343,9 +350,11 @@ def plan_publication(
             candidates=_list_movable_item(db, file_plan, file_content, people),
         )
     newest = None if file_plan.current_id is None else get_record(db, file_plan.current_id)
-    cautions = () if file_plan.caution is None else (file_plan.caution,)
+    cautions: tuple[str, ...] = () if file_plan.caution is None else (file_plan.caution,)
     old_audience = None if source is None else audience_of_source(db, source)
-    chosen_audience = request.audience or old_audience or default_audience
+    if stays_private:
+        cautions += (Notice(f"it stays private: {MAY_BE_RENAMED}", NextStep(Step.CHOOSE_READERS)),)
+    chosen_audience = requested or old_audience or default_audience
     narrowing = warn_of_narrowing(file_content, chosen_audience, file_plan.audience, people)
     if newest is not None and file_plan.is_same:
         if _matches_request(db, newest.record, request):
@@ -353,15 +362,23 @@ def plan_publication(
             return UnchangedItem(
                 newest.record,
                 moved,
-                tuple(matcher.matched_sources),
+                (file_plan.source,) if file_plan.is_resumed and file_plan.source else match.discovered,
                 (*narrowing, *cautions),
                 drafts_for_unchanged_file(db, file_plan),
             )
         check_may_edit(state_of(db, newest.record.item_id), people)
         cautions = (LEAVES_TRASH_WARNING,) if cautions else ()
     has_stated_readers = bool(request.audience or file_content.audience or request.widen)
-    if file_plan.current_id is not None and not (file_plan.is_same or has_stated_readers):
-        _check_is_same_file(db, files, file_plan, file_content, people, default_audience)
+    if (
+        match.is_doubtful
+        and file_plan.current_id is not None
+        and not (file_plan.is_same or has_stated_readers)
+    ):
+        readers = describe_audience(people, file_plan.audience)
+        problem = f"{format_path(file.path)} may be another file than the one that was shared"
+        raise DomainError(
+            ErrorCode.WIDENS, f"{problem}, and would go to {readers}", NextStep(Step.CONFIRM_READERS)
+        )
     if file_plan.is_erased:
         raise DomainError(ErrorCode.CONFLICT, f"{format_path(file.path)}: {ERASED_NOTICE}", CHECK_FILE_HINT)
     draft, warning = draft_file_version(db, files, file_plan, file_content, people, default_lang=default_lang)
@@ -386,32 +403,6 @@ def plan_publication(
         keep_metadata=request.keep_metadata,
     )
     return PlannedWrite(draft, tuple(warnings))
-
-
-def _check_is_same_file(
-    db: sqlite3.Connection,
-    files: BlockFiles,
-    plan: FilePlan,
-    parsed: ParsedContent,
-    people: PeopleView,
-    default_audience: str,
-) -> None:
-    """Refuse a file that only its path gives more readers than a new one would get."""
-    path = plan.file.path
-    matcher = FileMatcher(db, files, people, (), lambda _: parsed.text or "", lambda _: default_audience)
-    if plan.source is None or not matcher.has_more_readers(plan.source, path):
-        return
-    matcher.add(plan.file, plan.source)
-    if not matcher.open_files and path not in matcher.unproven:
-        return
-    # The digest of a large file changes with its time.
-    version = get_record(db, plan.source.record)
-    if version is None or not has_content(version.record, parsed):
-        readers = describe_audience(people, plan.audience)
-        problem = (
-            f"{format_path(path)} may be another file than the one that was shared, and would go to {readers}"
-        )
-        raise DomainError(ErrorCode.WIDENS, problem, NextStep(Step.CONFIRM_READERS))
 
 
 def _list_movable_item(

@@ -96,7 +96,7 @@ class Topic(IntEnum):
     INVITATIONS = auto()
     """An invitation was made, accepted, used, ended or removed."""
     STALE_LINKS = auto()
-    """A followed note mentions a name that has come, gone or moved."""
+    """A followed note mentions a name that has come, gone or moved, or it has left the trash."""
 
     # No table backs the following topics. The service that owns each one calls `notify`.
     PEOPLE = auto()
@@ -166,7 +166,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         "INSERT ON ongoing_news",
         "UPDATE OF fate ON source WHEN new.gone",
     ),
-    Topic.STALE_LINKS: ("UPDATE OF link_state ON source WHEN new.link_state = 'stale'",),
+    Topic.STALE_LINKS: ("UPDATE OF link_state ON source WHEN new.link_state IN ('stale', 'restored')",),
     Topic.UNINDEXED: ("INSERT ON unread_document", "UPDATE ON unread_document", "INSERT ON unread_comment"),
     Topic.UNEMBEDDED: ("INSERT ON unembedded_document", "UPDATE ON unembedded_document"),
     Topic.FILE_USES: ("INSERT ON file_use", "UPDATE ON file_use"),

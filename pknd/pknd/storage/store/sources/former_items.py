@@ -5,12 +5,24 @@ Other people keep a former item until the user retracts the file's folder.
 
 import os
 import sqlite3
+from binascii import hexlify, unhexlify
 from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.rows import select_in
 from pknd.storage.store.settings import LEFT_ITEM
+
+
+class FormerRow(NamedTuple):
+    """What a former item last had from its file. Earlier releases stored only the path."""
+
+    item: Cid
+    path: Path
+    record: bytes = b""
+    digest: bytes = b""
+    content: bytes = b""
 
 
 def remember_former_items(db: sqlite3.Connection, files: Sequence[tuple[Path, Cid]]) -> None:
@@ -21,32 +33,31 @@ def remember_former_items(db: sqlite3.Connection, files: Sequence[tuple[Path, Ci
     items = [(os.fsencode(path), item) for path, item in files]
     rows = select_in(
         db,
-        "SELECT path, item FROM source WHERE gone = 0 AND path IN",
+        "SELECT path, item, record, digest, content FROM source WHERE gone = 0 AND path IN",
         [encoded_path for encoded_path, _ in items],
     )
-    item_by_path: dict[object, object] = dict(rows)
-    for encoded_path, item in items:
-        old_item = item_by_path.get(encoded_path)
-        if isinstance(old_item, bytes) and old_item != item:
-            LEFT_ITEM.of(old_item).put(db, encoded_path)
+    new_items = dict(items)
+    for encoded_path, old_item, *details in rows:
+        if old_item != new_items[encoded_path]:
+            fields = (encoded_path, *(hexlify(detail or b"") for detail in details))
+            LEFT_ITEM.of(old_item).put(db, b"\0".join(fields))
+            forget_former_item(db, new_items[encoded_path])
 
 
 def former_items_below(db: sqlite3.Connection, root: Path) -> list[tuple[Cid, Path]]:
-    """List (item, path) for the former items of the files at or below `root`.
+    """List (item, path) for the former items of the files at or below `root`."""
+    return [(row.item, row.path) for row in former_rows_below(db, root)]
 
-    An item is left out if it has a source file again.
-    """
-    former_items = [
-        (Cid(bytes.fromhex(key)), path)
-        for key, encoded_path in LEFT_ITEM.members(db).items()
-        if (path := Path(os.fsdecode(encoded_path))).is_relative_to(root)
-    ]
+
+def former_rows_below(db: sqlite3.Connection, root: Path) -> list[FormerRow]:
+    """List the former items of the files at or below `root`, except those that have a file again."""
+    rows = []
+    for key, value in LEFT_ITEM.members(db).items():
+        encoded_path, *details = value.split(b"\0")
+        if (path := Path(os.fsdecode(encoded_path))).is_relative_to(root):
+            rows.append(FormerRow(Cid(bytes.fromhex(key)), path, *map(unhexlify, details)))
     has_file_query = "SELECT 1 FROM source WHERE item = ? LIMIT 1"
-    return [
-        item_and_path
-        for item_and_path in former_items
-        if db.execute(has_file_query, (item_and_path[0],)).fetchone() is None
-    ]
+    return [row for row in rows if db.execute(has_file_query, (row.item,)).fetchone() is None]
 
 
 def is_former_item(db: sqlite3.Connection, item: Cid) -> bool:

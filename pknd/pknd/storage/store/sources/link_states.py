@@ -19,6 +19,7 @@ class LinkState(StrEnum):
 
     DEAD = "dead"  # One led to no file when they were last resolved.
     STALE = "stale"  # A name that they mention has come, gone or moved since.
+    RESTORED = "restored"  # The note has left the trash, and has missed its file's changes meanwhile.
 
 
 def with_link_state(db: sqlite3.Connection, folder: Path, state: LinkState, limit: int = -1) -> list[Source]:

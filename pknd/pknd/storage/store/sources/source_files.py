@@ -152,6 +152,16 @@ def source_paths_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
     return {path for (path,) in db.execute(query, path_range_below(folder))}
 
 
+def names_in_folder(db: sqlite3.Connection, folder: Path) -> set[str]:
+    """Return the names of the present and gone files in a folder, without those of its subfolders."""
+    query = (
+        "SELECT substr(path, length(?1) + 1) AS name FROM source"
+        " WHERE path >= ?1 AND path < ?2 AND NOT instr(name, ?3)"
+    )
+    rows = db.execute(query, (*path_range_below(folder), os.fsencode(os.sep)))
+    return {os.fsdecode(name) for (name,) in rows}
+
+
 def has_sources_below(db: sqlite3.Connection, folder: Path) -> bool:
     """Tell whether files below a folder have items, even if the files are gone."""
     query = "SELECT 1 FROM source WHERE path >= ? AND path < ? LIMIT 1"
@@ -348,6 +358,7 @@ def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
     sources = sources_of(db, item)
     present = [source for source in sources if not source.gone and _path_mark(source.path).exists(db)]
     put_sources(db, present)
+    db.execute("UPDATE source SET link_state = 'restored' WHERE item = ?", (item,))
     # The user wants the item, although its file has gone meanwhile.
     mark_gone(db, [source for source in sources if source not in present], 1)
     db.execute("UPDATE source SET fate = ? WHERE item = ? AND gone", (Fate.SETTLED, item))

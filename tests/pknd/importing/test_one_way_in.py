@@ -1,0 +1,226 @@
+"""Every entrance for files, crossed with every change of a file. Each must find the same item."""
+
+import re
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+import pknd
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.records.ids import parse_cid
+from pknd.base.errors import DomainError
+from pknd.storage.store.records.items.states import state_of
+from tests.support.authoring import text_of
+from tests.support.documents import docx, zipped
+from tests.support.folders import imported, items, note, write
+from tests.support.following import Garden, following
+from tests.support.inside import Inside, until_so
+from tests.support.loop_clock import LoopClock
+from tests.support.page import browser_of
+from tests.support.uploads import confirm, drop
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
+
+Entrance = Callable[[Inside, Path, str | None], Awaitable[object]]
+"""Function that brings in the files of a folder. Only its first call names readers."""
+
+
+async def publish_each(ann, folder, audience):
+    for path in sorted(folder.iterdir()):
+        await ann.daemon.items.service.publish(PublishRequest(str(path), audience=audience))
+
+
+async def import_each(ann, folder, audience):
+    await imported(ann, *sorted(folder.iterdir()), audience=audience)
+
+
+async def import_folder(ann, folder, audience):
+    await imported(ann, folder, audience=audience)
+
+
+async def import_zip(ann, folder, audience):
+    archive = folder.with_suffix(".zip")
+    archive.write_bytes(
+        zipped({f"{folder.name}/{path.name}": path.read_bytes() for path in folder.iterdir()})
+    )
+    await imported(ann, archive, audience=audience)
+
+
+async def upload(ann, folder, audience):
+    files = {f"{folder.name}/{path.name}": path.read_bytes() for path in folder.iterdir()}
+    async with browser_of(ann.daemon) as browser:
+        address, _ = await drop(browser, "", files)
+        if audience not in (None, "private"):
+            await confirm(browser, address, to=audience)
+        await confirm(browser, address)
+
+
+async def follow(ann, folder, audience):
+    if audience is not None:
+        await Garden(ann, folder).follow(audience)
+
+
+ENTRANCES: dict[str, tuple[Entrance, ...]] = {
+    "items/sources/publish.py": (publish_each,),
+    "importing/file_scanner.py": (import_each, import_folder, import_zip, upload, follow),
+    # It converts a file, and then plans it as `publish_each` does.
+    "items/editing/document_pages.py": (),
+    # These only look at files, on behalf of an import.
+    "importing/matching/source_matcher.py": (),
+    "importing/round_trip/unpacked_exports.py": (),
+    "followed_folders/disappearances.py": (),
+    "followed_folders/left_out.py": (),
+}
+"""The modules that describe a file in order to bind it to an item, with the entrances that lead there."""
+
+ADDITION = "Overtime is paid in walnuts."
+
+
+class Change(NamedTuple):
+    """What happens to a note between two entries. It keeps its item and its readers."""
+
+    is_renamed: bool = False
+    text: Callable[[str], str] = note
+    in_pkn: EditRequest | None = None
+
+
+def edited(title: str) -> str:
+    return note(title, ADDITION)
+
+
+CHANGES = {
+    "renamed": Change(is_renamed=True),
+    "edited": Change(text=edited),
+    "both": Change(is_renamed=True, text=edited),
+    "replaced": Change(text=lambda title: f"# {title}\n\nNothing of the earlier words is left here.\n"),
+    "moved": Change(text=edited, in_pkn=EditRequest(folder="archive")),
+    "moved and renamed": Change(is_renamed=True, in_pkn=EditRequest(folder="archive")),
+    "tagged": Change(text=edited, in_pkn=EditRequest(tags=("mine",))),
+    "retitled": Change(text=edited, in_pkn=EditRequest(title="My own title")),
+    # An upload or a zip counts as a newer copy only if most of it is unchanged.
+    **{f"unchanged {number}": Change() for number in range(8)},
+}
+
+
+def test_the_table_knows_every_entrance():
+    source = Path(pknd.__file__).parent
+    calls = re.compile(r"(?<!def )\bsnapshot_file\(")
+    modules = (path for path in source.rglob("*.py") if calls.search(path.read_text(encoding="utf-8")))
+    assert {path.relative_to(source).as_posix() for path in modules} == ENTRANCES.keys()
+
+
+def with_title(title: str, text: str) -> str:
+    return f"---\ntitle: Stated {title}\n---\n{text}"
+
+
+@pytest.mark.parametrize("enter", [entrance for row in ENTRANCES.values() for entrance in row])
+async def test_a_file_keeps_its_item_and_readers(tmp_path, enter):
+    LoopClock.is_shared = True
+    ann = Inside("Ann", tmp_path)
+    async with ann.running() as daemon:
+
+        async def describe_all():
+            return {
+                item.item: (
+                    item.title,
+                    item.audience,
+                    item.tags,
+                    (await ann.env.store.read(partial(state_of, item=parse_cid(item.item)))).path,
+                    await text_of(daemon, item.item),
+                )
+                for namesakes in (await items(ann)).values()
+                for item in namesakes
+            }
+
+        # The default readers are the trusted ones, who would get a private note that counts as new.
+        for audience in ("private", "trusted"):
+            changes = {f"{audience} {name}": change for name, change in CHANGES.items()}
+            folder = tmp_path / f"for-{audience}"
+            write(folder, {f"{title}.md": with_title(title, note(title)) for title in changes})
+            await enter(ann, folder, audience)
+            first = await items(ann)
+            ids = {title: first[f"Stated {title}"][0].item for title in changes}
+            for title, change in changes.items():
+                if change.in_pkn is not None:
+                    await daemon.items.service.edit(ids[title], change.in_pkn)
+            expected = await describe_all()
+            assert {expected[item][1] for item in ids.values()} == {audience}
+            for title, change in changes.items():
+                path = folder / f"{title}.md"
+                if change.is_renamed:
+                    # Git and editors write a new file, which has another identity on disk.
+                    path.unlink()
+                    path = folder / f"once {title}.md"
+                path.write_text(with_title(title, change.text(title)), encoding="utf-8")
+                expected[ids[title]] = (*expected[ids[title]][:-1], change.text(title).strip())
+            await enter(ann, folder, None)
+            if enter is follow:
+                await until_so("the changes", describe_all, expected)
+            assert await describe_all() == expected
+
+
+async def test_what_she_gave_in_pkn_outlasts_every_save(tmp_path):
+    ann = Inside("Ann", tmp_path)
+    text = "---\ntitle: Long title\ntags: [design, old]\n---\n\nA way to model software.\n"
+    folder = write(tmp_path / "notes", {"ddd.md": text})
+    async with ann.running() as daemon:
+        await imported(ann, folder)
+        await daemon.items.service.edit("Long title", EditRequest(title="Short", tags=("design",)))
+        for line in ("One thought.\n", "Another thought.\n"):
+            await imported(ann, write(folder, {"ddd.md": (text := text + line)}))
+            assert [item.tags for item in (await items(ann))["Short"]] == [("design",)]
+        await imported(ann, write(folder, {"ddd.md": text.replace("Long", "Better")}))
+        assert list(await items(ann)) == ["Better title"]
+
+
+async def test_following_again_without_readers_changes_none(tmp_path):
+    async with following(tmp_path, {"kiln.md": note("Kiln"), "diary.md": note("Diary")}, "private") as garden:
+        await imported(garden.one, garden.folder / "kiln.md", audience="trusted", widen=True)
+        before = await items(garden.one)
+        await garden.follow()
+        assert await items(garden.one) == before
+
+
+async def test_a_restored_note_takes_up_its_files_present_text(tmp_path):
+    async with following(tmp_path, {"kiln.md": note("Kiln"), "clay.md": note("Clay")}, "private") as garden:
+        daemon = garden.one.daemon
+        item = (await garden.items())["Kiln"].item
+        await daemon.items.service.retract(item, trash=True)
+        write(garden.folder, {"kiln.md": edited("Kiln")})
+        await garden.rests()
+        await daemon.items.service.edit(item, EditRequest(restore=True))
+        await until_so("the file's text", partial(text_of, daemon, item), edited("Kiln"))
+
+
+async def test_a_link_keeps_its_target_when_that_file_is_renamed(tmp_path):
+    ann = Inside("Ann", tmp_path)
+    link = "Serve it with [soup](soups/lentil.md)."
+    folder = write(tmp_path / "notes", {"bread.md": note("Bread", link), "soups/lentil.md": note("Lentil")})
+    async with ann.running() as daemon:
+        await imported(ann, folder)
+        (folder / "soups/lentil.md").rename(folder / "soups/dal.md")
+        await imported(ann, folder)
+        await imported(ann, write(folder, {"bread.md": note("Bread", link, ADDITION)}))
+        bread = await daemon.items.service.show("Bread", fetch=False, timeout_s=0)
+        assert [target.title for target in bread.linked] == ["Lentil"]
+
+
+@pytest.mark.parametrize("enter", [publish_each, import_folder])
+async def test_only_a_document_with_similar_words_keeps_its_wider_readers(tmp_path, enter):
+    ann = Inside("Ann", tmp_path)
+    rota = "On Monday Anna cleans the kitchen, then Ben takes out the bins, and Carl waters the plants."
+    folder = write(tmp_path / "notes", {"rota.docx": docx(rota), "clay.md": note("Clay")})
+    async with ann.running() as daemon:
+        await imported(ann, folder / "rota.docx", audience="public")
+        [[item]] = (await items(ann)).values()
+        for text in (
+            f"{rota} On Thursday Dora sweeps.",
+            "The doctor wants a biopsy next week, and I told nobody.",
+        ):
+            with suppress(DomainError):
+                await enter(ann, write(folder, {"rota.docx": docx(text)}), None)
+            assert len((await daemon.items.service.history(item.item)).versions) == 2
