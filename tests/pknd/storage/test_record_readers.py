@@ -7,7 +7,7 @@ import pknd
 
 SOURCE = Path(pknd.__file__).parent
 LISTED = Path(__file__).with_name("record_readers.txt").read_text("utf-8").split()
-LISTED_COUNT = 99
+LISTED_COUNT = 98
 """Lower this with each file that leaves the list. It never rises."""
 # A query may be split into several strings, so quotes and line ends count as spaces.
 READS_RECORD = re.compile(r"""\b(?:FROM|JOIN)(?:[\s"']|#[^\n]*|f(?=["']))+record\b""")

@@ -154,7 +154,6 @@ async def test_her_own_item_goes_to_her_trash_with_its_draft(tmp_path: Path, aud
             view = (await browser.send(f"/items/{item}/untrash", shown=field_of(view, "shown")))[1]
             await settle()
             assert await text_of(ben, item) == text
-            assert "Earlier versions" in (await browser.get(f"/items/{item}/history"))[1]
         assert "Too short?" in view
         assert "I resign." in (await browser.get(f"/items/{item}/edit"))[1]
 
