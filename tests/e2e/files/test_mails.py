@@ -300,7 +300,8 @@ def test_a_deleted_page_takes_its_files_and_does_not_come_back(anna, bea, tmp_pa
     anna.pkn("import", str(folder), "--yes")
     anna.pkn("retract", "Kiln", "--yes")
     anna.pkn("import", str(folder), "--yes")
-    assert received(bea) == []
+    settle()
+    assert bea.pkn("list")["items"] == [] and not bea.query("kiln", "--local")
 
 
 @pytest.mark.needs("release")

@@ -307,7 +307,7 @@ def test_a_replayed_parcel_revives_nothing(friends):
     [row] = server.asked_of_disk("SELECT * FROM parcel")
     [(path, data)] = ((path, path.read_bytes()) for path in server.home.glob("parcels/*"))
     with awake(anna):
-        anna.pkn("retract", note, "--yes")
+        anna.pkn("erase", note, "--yes")
     with awake(ben):
         pass
     path.write_bytes(data)

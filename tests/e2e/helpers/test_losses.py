@@ -111,7 +111,7 @@ def test_a_writer_gets_back_her_own_notes_with_their_comments(readers, loss, tmp
             assert marks(person) == []
 
 
-def test_a_returned_note_leaves_the_helper_once_its_writer_retracts_it(readers, tmp_path):
+def test_a_returned_note_leaves_the_helper_once_its_writer_erases_it(readers, tmp_path):
     _, anna, ben = readers
     with awake(ben):
         second_computer(ben, tmp_path / "desktop")  # It never runs, so confirmed parcels stay for it.
@@ -127,7 +127,7 @@ def test_a_returned_note_leaves_the_helper_once_its_writer_retracts_it(readers, 
     with awake(anna):
         assert anna.asked_of_disk(query) == [(2,)]
     with awake(ben):
-        ben.pkn("retract", letter, "--yes")
+        ben.pkn("erase", letter, "--yes")
     with awake(anna):
         assert not reads(anna, "sorrel") and anna.asked_of_disk(query) == [(0,)]
 

@@ -294,7 +294,7 @@ def test_the_owners_deletion_reaches_a_later_reader_of_a_friends_version(tmp_pat
         link(anna, carl, bea)
         settle()
         assert "Bea was here." in carl.pkn("show", item)["text"]
-        anna.pkn("retract", item, "--yes")
+        anna.pkn("erase", item, "--yes")
         settle()
         assert not held_words(carl, ["was here"])
 
@@ -310,7 +310,7 @@ def test_the_owners_deletion_takes_a_later_readers_edit(tmp_path: Path, audience
         carl.pkn("edit", item, "--append", "Carl was here.")
         settle()
         assert "Carl was here." in anna.pkn("show", item)["text"]
-        anna.pkn("retract", item, "--yes")
+        anna.pkn("erase", item, "--yes")
         settle()
         [kept] = carl.pkn("list")["items"]
         assert kept["audience"] == "private" and "Carl was here." in carl.pkn("show", kept["item"])["text"]
