@@ -26,6 +26,7 @@ from pkn_cli.output.terminal import can_use_colour
 from pkn_cli.output.wrapping import find_line_starts
 from pkn_protocol.text.conflicts import BEGIN_MARKER, find_conflicts, split_lines
 from pkn_protocol.text.markdown_limits import MarkdownTooLarge, limits_plugin
+from pkn_protocol.text.markdown_tables import wide_tables_plugin
 
 _WIKI_LINK_PATTERN = re.compile(r"\[\[([^\[\]\n]+)\]\]")
 _MAX_PROSE_COLUMNS = 96
@@ -108,7 +109,7 @@ def _parse(text: str) -> list[Token]:
 def _parser() -> MarkdownIt:
     parser = MarkdownIt("commonmark", {"html": False, "maxNesting": _MAX_NESTING})
     parser.enable(["table", "strikethrough"]).inline.ruler.before("escape", "formula", formula_rule)
-    return parser.use(limits_plugin)
+    return parser.use(wide_tables_plugin).use(limits_plugin)
 
 
 def _is_markup(token: Token) -> bool:

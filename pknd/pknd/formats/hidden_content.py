@@ -19,7 +19,7 @@ class HiddenContent(StrEnum):
     SLIDES = "hidden slides"
     TEXT = "hidden text"
     UNRENDERED_TEXT = "words that its page does not show"
-    COVERED_TEXT = "text under a black box"
+    COVERED_TEXT = "text under a box"
     COVERED_PICTURES = "parts of pictures that a shape may cover"
     OFF_PAGE_TEXT = "text outside the page"
     DELETIONS = "deleted text hidden in tracked changes"

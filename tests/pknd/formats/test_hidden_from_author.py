@@ -4,6 +4,7 @@ import io
 from pathlib import Path
 
 import pytest
+from lxml.html import fromstring
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pknd.formats.capture.files.reading import capture_text
@@ -50,6 +51,23 @@ def test_a_note_is_named_exactly_if_its_page_lacks_a_word(text: str, line_end: s
     assert bool(hidden_in("offer.md", source)) == ("haggle" not in page)
 
 
+@pytest.mark.parametrize("margin", ["", "> ", "  "])
+def test_a_row_with_more_cells_than_its_head_is_shown_whole(margin: str) -> None:
+    rows = ["| a | b |", "|---|---|", "| c | d | *haggle* | x \\| y |", "| e | f | |"]
+    source = "- Offer\n\n" + "".join(f"{margin}{row}\n" for row in rows)
+    cells = [len(row) for row in fromstring(markdown_html(source)).iter("tr")]
+    assert cells == [4, 4, 2]
+    assert "<td><em>haggle</em></td>\n<td>x | y</td>" in markdown_html(source)
+    assert not hidden_in("offer.md", source)
+
+
+@pytest.mark.parametrize(("field", "audience"), [("keywords", None), ("tags", "private")])
+def test_keywords_are_no_privacy_mark(field: str, audience: str | None) -> None:
+    data = f"---\n{field}: secret, clearance\n---\n# Clearances\n".encode()
+    note = capture_text(Path("clearances.md"), data, len(data))
+    assert (note.tags, note.audience) == (("secret", "clearance"), audience)
+
+
 def test_org_subtrees_beside_an_exported_one_are_named() -> None:
     assert hidden_in("pump.org", "* Fitting :export:\n* Prices\n") == (HiddenContent.UNRENDERED_TEXT,)
     assert not hidden_in("pump.org", "* Fitting :export:\n** Gasket\n* Prices :noexport:\n")
@@ -82,9 +100,12 @@ def test_a_latex_title_keeps_its_words_and_gets_no_others() -> None:
             for number in ("03/14/85", "1 2 3")
         ),
         (f"{NAME} 20 0 0 20 0 0 cm 1 w 6 5.2 m 11 5.2 l S", "", COVERED),
+        (f"{NAME} 1 g {BOX}", "", COVERED),
+        (f"{NAME} 1 0 0 rg {BOX}", "", COVERED),
         (f"{BOX} 1 g {NAME}", "", ()),
         (f"1 1 0 rg {BOX} 0 g {NAME}", "", ()),
         (f"3 Tr {NAME}", "", ()),
+        (f"1 g 0 0 595 842 re f 3 Tr {NAME}", "", ()),
     ],
     ids=[
         "box",
@@ -95,9 +116,12 @@ def test_a_latex_title_keeps_its_words_and_gets_no_others() -> None:
         "date",
         "spaced digits",
         "scaled marker",
+        "white box",
+        "red box",
         "white on black",
         "yellow",
         "recognised",
+        "recognised on white",
     ],
 )
 def test_a_pdfs_text_must_be_visible(content: str, page: str, expected: tuple[HiddenContent, ...]) -> None:

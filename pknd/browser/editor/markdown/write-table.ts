@@ -90,7 +90,7 @@ export function writeTable(
         isAligned,
       );
     });
-    // Readers never see cells beyond the header's. They stay all the same.
+    // The editor does not show cells beyond the header's. They stay all the same.
     const surplus = line && sameWidth && index ? like.cells.slice(width) : [];
     return { text: joined(like, [...cells, ...surplus]), from: from?.from };
   });

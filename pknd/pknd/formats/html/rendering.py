@@ -32,6 +32,7 @@ from mdit_py_plugins.footnote import footnote_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
 
 from pkn_protocol.text.markdown_limits import MarkdownTooLarge, limits_plugin
+from pkn_protocol.text.markdown_tables import wide_tables_plugin
 from pknd.base.libraries.catalogue import LIBRARY_BROKEN, MissedLibraries
 from pknd.base.worker import Pipes
 from pknd.formats.capture.syntax.extensions import (
@@ -396,6 +397,7 @@ def _build_parser() -> MarkdownIt:
         conflicts_plugin,
         prose_plugin,
         addresses_plugin,
+        wide_tables_plugin,
         limits_plugin,
     ):
         markdown.use(plugin)

@@ -347,3 +347,11 @@ def test_a_plain_word_is_a_password_at_the_end_of_a_cell_or_of_its_line(cell: st
 
 def test_the_first_column_of_a_mail_may_be_the_label() -> None:
     assert find_credentials(body_with_rows(f"<table><tr><td>User<td>bea<tr><td>Password<td>{VALUE}"))
+
+
+def test_what_only_says_where_a_secret_is_passes() -> None:
+    for source in ("stdin", "env:KILN7", "file:kiln7.txt", "fd:3"):
+        assert not find_credentials(f"openssl enc -aes-256-cbc -pass {source} -in a"), source
+    assert not find_credentials("[user]\n    signingkey = 7C1D9E40B5A2F638\n")
+    assert find_credentials("openssl enc -pass pass:kiln7Glaze -in a")
+    assert find_credentials(f"SIGNING_KEY={letters(32)}")

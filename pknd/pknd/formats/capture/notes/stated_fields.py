@@ -23,7 +23,7 @@ from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.fields.front_matter import FrontMatter, ProseFields
 from pknd.formats.capture.fields.language import parse_language
 from pknd.formats.capture.fields.parsing import FIELD_KEY, Field, flatten_strings, strip_separators
-from pknd.formats.capture.notes.stated_tags import tags_in_field, validate_tags
+from pknd.formats.capture.notes.stated_tags import names_subjects, tags_in_field, validate_tags
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.headings import is_placeholder
 
@@ -99,7 +99,7 @@ def extract_metadata(
         [*(tag for entry in entries for tag in tags_in_field(entry.name, entry.value)), *tags_in_text]
     )
     warnings += (f"a tag was left out: {problem}" for problem in tag_errors)
-    readers = determine_audience(entries, (*tags, *possible_tags), parse_error=front_matter.audience_error)
+    readers = _determine_by_fields(entries, (*tags_in_text, *possible_tags), front_matter.audience_error)
     if readers.audience == PRIVATE and front_matter.prose is not None:
         readers = _separate_guess(entries, front_matter.prose, (*tags_in_text, *possible_tags)) or readers
     url = _extract_url(fields_by_name)
@@ -133,7 +133,8 @@ def _separate_guess(
 def _determine_by_fields(
     entries: Sequence[Field], tags: Sequence[str] = (), error: str = ""
 ) -> StatedAudience:
-    field_tags, _ = validate_tags(tag for entry in entries for tag in tags_in_field(entry.name, entry.value))
+    marks = (entry for entry in entries if not names_subjects(entry.name))
+    field_tags, _ = validate_tags(tag for entry in marks for tag in tags_in_field(entry.name, entry.value))
     return determine_audience(entries, (*field_tags, *validate_tags(tags)[0], *tags), parse_error=error)
 
 

@@ -15,6 +15,7 @@ _TAG_LIST_FIELDS = frozenset(
 )
 # A field of these names holds one tag, which may have several words.
 _SINGLE_TAG_FIELDS = frozenset({"tag", "keyword", "category", "label"})
+_SUBJECT_FIELDS = frozenset({"keywords", "keyword"})
 _WIKI_LINK_TAG = lazy_pattern(r"#?\[\[([^\]]{1,200}+)\]\]")
 _COMMAS = lazy_pattern(r"[,;，、；]")
 _ORG_TAGS = lazy_pattern(r":?[^\s:]+(?::[^\s:]+)*:")
@@ -31,6 +32,11 @@ def tags_in_field(name: str, value: Value) -> Iterator[str]:
     for text in flatten_strings(value):
         # A list separates its tags by itself, yet some people write `- a, b`.
         yield from split_tags(text, is_single=True)
+
+
+def names_subjects(name: str) -> bool:
+    """Tell whether a field's tags only say what a text is about. The keyword "secret" is no privacy mark."""
+    return strip_separators(name).removeprefix("page") in _SUBJECT_FIELDS
 
 
 def split_tags(text: str, *, is_single: bool = False) -> Iterator[str]:

@@ -24,8 +24,6 @@ _DEFINITION = lazy_pattern(
 _FOOTNOTE = lazy_pattern(r"^ {0,3}\[(\^[^\[\]\s]{1,99}+)\]:([^\n]*+)", re.MULTILINE)
 _BRACKETED = lazy_pattern(r"\[([^\[\]]{1,999}+)\]")
 _GENERATED = lazy_pattern(r"(?i)auto-?generated|markdownlint|prettier-|SPDX-")
-_TABLE = lazy_pattern(r"^(?=[^\n]*\|)([ |:]*+-[ |:-]*+)\n((?>[^\n|]*+\|[^\n]*+\n?)++)", re.MULTILINE)
-_NO_SEPARATOR = lazy_pattern(r"\\\||\[\[[^\[\]\n]*+\]\]")
 _HIDING_MARKUP = lazy_pattern(r"<(?:script|template|style)|<[a-z][^<>]{0,300}?hidden|style\s*+=", re.I)
 _DROPPED_ELEMENT = lazy_pattern(r"<(?:script|style)>([^<>{}=]*+)</")
 _ORG_KEYWORD = lazy_pattern(r"^[ \t]*+#\+(\w[\w-]*+):([^\n]*+)", re.MULTILINE)
@@ -44,11 +42,10 @@ def has_unrendered_words(text: str, syntax: str | None) -> bool:
         return False
     text = text.replace("\r\n", "\n")
     # Finding the code takes longer than this first look.
-    if not ("]:" in text or _has_excess_cell(text) or _HIDING_MARKUP.search(text)):
+    if not ("]:" in text or _HIDING_MARKUP.search(text)):
         return False
     text = without_comments(text, MARKDOWN)
-    prose = without_code(text)
-    if _has_unused_definition(prose) or _has_excess_cell(prose):
+    if _has_unused_definition(without_code(text)):
         return True
     return _has_hidden_html(blank_stretches(text, find_code(text)))
 
@@ -72,16 +69,6 @@ def _has_unused_definition(prose: str) -> bool:
             return True
         if not is_address and (_WORD.search(target + title) or _PHRASE.search(label)):
             return True
-    return False
-
-
-def _has_excess_cell(prose: str) -> bool:
-    """Find a row with more cells than its table has columns."""
-    for ruler, rows in _TABLE.findall(prose) if "|" in prose else ():
-        width = ruler.strip(" |").count("|") + 1
-        for row in _NO_SEPARATOR.sub("", rows).split("\n"):
-            if any(map(_WORD.search, row.strip().removeprefix("|").split("|")[width:])):
-                return True
     return False
 
 

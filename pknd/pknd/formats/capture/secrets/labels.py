@@ -33,7 +33,9 @@ _KEY = "a secret key"
 _KEY_MARKERS = ("secret", "token", "key")
 _MARKERS = (*_KEY_MARKERS, "bearer", *LABEL_MARKERS, *COMMAND_MARKERS)
 _KEY_LABEL = (
-    r"(?:api|private|secret|access|encryption|pre-?shared|signing|master|auth|app|recovery)[ _-]?key"
+    r"(?:api|private|secret|access|encryption|pre-?shared|master|auth|app|recovery)[ _-]?key"
+    # In git's settings, `signingkey` names a public key.
+    r"|(?!(?-i:signingkey))signing[ _-]?key"
     r"|secret|(?:(?<![a-z])|api|access|auth|bot|refresh|session)token"
 )
 _LABEL = rf"(?:(?P<password>{PASSWORD_LABEL})|{_KEY_LABEL})"

@@ -77,7 +77,7 @@ _ARGUMENT = r"""(?P<value>"[^"]{1,200}+"|'[^']{1,200}+'|`[^`]{1,200}+`|[^\s"'`]{
 _COMMANDS = lazy_pattern(
     r"(?:(?<![\w-])--?(?!no-|ask-|disabled-)(?:[a-z]{1,12}-){0,2}(?i:password|passwd|passphrase|pass)"
     # A help text describes the option after several spaces.
-    r"(?! {2,}+[A-Za-z][a-z]++ [a-z]) +(?:pass:)?(?!-)"
+    r"(?! {2,}+[A-Za-z][a-z]++ [a-z]) +(?:pass:)?(?!-|stdin\b|(?:env|file|fd):)"
     r"|\b(?:mysql\w*|mariadb)\b.{0,200}? -p(?!assword )"
     r"|\b(?:sshpass|(?:docker|podman|az|oc) login)\b.{0,200}? -p ?"
     r"|\bredis-cli\b.{0,200}? -a +"

@@ -1,4 +1,4 @@
-"""Detection of a PDF's text that no viewer displays: under a black box, or outside the page.
+"""Detection of a PDF's text that no viewer displays: under a box, or outside the page.
 
 Shapes only say where to look. The rendered page decides, so light text on a dark ground is ordinary.
 """
@@ -9,6 +9,7 @@ import re
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
+from itertools import starmap
 from typing import Any
 
 from pypdfium2 import PdfMatrix, PdfPage, PdfTextPage, raw  # type: ignore[import-untyped]
@@ -98,9 +99,9 @@ def _has_covered_word(page: PdfPage, text: PdfTextPage, deadline: float) -> bool
         return True
     objects = (raw.FPDFPage_GetObject(page.raw, index) for index in range(raw.FPDFPage_CountObjects(page)))
     boxes = [box for subtype, box in annotations if subtype in _COVERING_ANNOTATIONS]
-    boxes += _dark_shapes(objects, PdfMatrix(), deadline)
+    boxes += _possible_covers(_until(deadline, _flatten(objects, PdfMatrix())))
     boxes = [box for box in _until(deadline, boxes) if _has_word(text, box)]
-    return bool(boxes) and _renders_word_black(page, text, boxes, deadline)
+    return bool(boxes) and _renders_word_blank(page, text, boxes, deadline)
 
 
 def _list_annotations(page: PdfPage) -> Iterator[tuple[int, _Box]]:
@@ -115,35 +116,60 @@ def _list_annotations(page: PdfPage) -> Iterator[tuple[int, _Box]]:
             yield subtype, (left, bottom, right, top)
 
 
-def _dark_shapes(
-    objects: Iterator[Any], matrix: PdfMatrix, deadline: float, depth: int = 0
-) -> Iterator[_Box]:
-    """Yield the places of the shapes and small pictures that may be black boxes."""
-    for shape in _until(deadline, objects):
+def _flatten(
+    objects: Iterable[Any], matrix: PdfMatrix, depth: int = 0
+) -> Iterator[tuple[int, Any, PdfMatrix]]:
+    """Yield the kind, object and matrix of all that a page paints, in that order."""
+    for shape in objects:
         kind = raw.FPDFPageObj_GetType(shape)
         if kind == raw.FPDF_PAGEOBJ_FORM and depth < _MAX_FORM_DEPTH:
             inner = raw.FS_MATRIX()
             raw.FPDFPageObj_GetMatrix(shape, inner)
             indexes = range(raw.FPDFFormObj_CountObjects(shape))
             parts = (raw.FPDFFormObj_GetObject(shape, index) for index in indexes)
-            yield from _dark_shapes(parts, PdfMatrix.from_raw(inner).multiply(matrix), deadline, depth + 1)
-        elif (kind == raw.FPDF_PAGEOBJ_PATH and _is_dark(shape, matrix)) or (
-            kind == raw.FPDF_PAGEOBJ_IMAGE and _is_small(shape)
-        ):
-            left, bottom, right, top = matrix.on_rect(
-                *_read(raw.FPDFPageObj_GetBounds, shape, ctypes.c_float, 4)
-            )
-            if min(right - left, top - bottom) >= _MIN_BOX_POINTS:
-                yield left, bottom, right, top
+            yield from _flatten(parts, PdfMatrix.from_raw(inner).multiply(matrix), depth + 1)
+        else:
+            yield kind, shape, matrix
 
 
-def _is_dark(path: Any, matrix: PdfMatrix) -> bool:
-    """Tell whether a path has a dark filling, or a dark stroke as broad as a marker's."""
-    is_filled, is_stroked = _read(raw.FPDFPath_GetDrawMode, path, ctypes.c_int, 2)
+def _possible_covers(painted: Iterable[tuple[int, Any, PdfMatrix]]) -> Iterator[_Box]:
+    """Yield the places of the shapes and small pictures that may hide words.
+
+    A light shape must be painted over text. A dark one also hides the dark text that is painted on it.
+    """
+    unmeasured_texts: list[tuple[Any, PdfMatrix]] = []  # Most pages have no shape that needs their places.
+    texts: list[_Box] = []
+    for kind, shape, matrix in painted:
+        if kind == raw.FPDF_PAGEOBJ_TEXT:
+            unmeasured_texts.append((shape, matrix))
+        elif (level := _darkest_level(kind, shape, matrix)) is not None:
+            left, bottom, right, top = box = _bounds(shape, matrix)
+            if min(right - left, top - bottom) < _MIN_BOX_POINTS:
+                continue
+            texts += starmap(_bounds, unmeasured_texts)
+            unmeasured_texts.clear()
+            if level <= _MAX_DARK_LEVEL or any(_overlaps(box, text) for text in texts):
+                yield box
+
+
+def _darkest_level(kind: int, shape: Any, matrix: PdfMatrix) -> float | None:
+    """Return how light a filling, or a stroke as broad as a marker's, is. A small picture may be black."""
+    if kind != raw.FPDF_PAGEOBJ_PATH:
+        return 0 if kind == raw.FPDF_PAGEOBJ_IMAGE and _is_small(shape) else None
+    is_filled, is_stroked = _read(raw.FPDFPath_GetDrawMode, shape, ctypes.c_int, 2)
     getters = [raw.FPDFPageObj_GetFillColor] if is_filled else []
-    if is_stroked and _stroke_points(path, matrix) >= _MIN_BOX_POINTS:
+    if is_stroked and _stroke_points(shape, matrix) >= _MIN_BOX_POINTS:
         getters.append(raw.FPDFPageObj_GetStrokeColor)
-    return any(max(_read(getter, path, ctypes.c_uint, 4)[:3]) <= _MAX_DARK_LEVEL for getter in getters)
+    return min((max(_read(getter, shape, ctypes.c_uint, 4)[:3]) for getter in getters), default=None)
+
+
+def _bounds(shape: Any, matrix: PdfMatrix) -> _Box:
+    left, bottom, right, top = matrix.on_rect(*_read(raw.FPDFPageObj_GetBounds, shape, ctypes.c_float, 4))
+    return left, bottom, right, top
+
+
+def _overlaps(one: _Box, other: _Box) -> bool:
+    return one[0] < other[2] and other[0] < one[2] and one[1] < other[3] and other[1] < one[3]
 
 
 def _stroke_points(path: Any, outer: PdfMatrix) -> float:
@@ -167,27 +193,27 @@ def _read(getter: Any, shape: Any, number_type: Any, count: int) -> list[float]:
     return [number.value for number in numbers]
 
 
-def _renders_word_black(page: PdfPage, text: PdfTextPage, boxes: Sequence[_Box], deadline: float) -> bool:
+def _renders_word_blank(page: PdfPage, text: PdfTextPage, boxes: Sequence[_Box], deadline: float) -> bool:
     scale = _RENDERED_PIXELS / max(*page.get_size(), 1)
     with closing(page.render(scale, grayscale=True, may_draw_forms=False)) as bitmap:
         pixels = bytes(bitmap.buffer)
         to_pixel = bitmap.get_posconv(page).to_bitmap
 
-        def is_black(letter: _Box) -> bool:
+        def is_blank(letter: _Box) -> bool:
             corners = zip(to_pixel(*letter[:2]), to_pixel(*letter[2:]), strict=True)
             (left, right), (top, bottom) = map(sorted, corners)
             if left < 0 or top < 0 or right >= bitmap.width or bottom >= bitmap.height:
                 return False
             starts = range(top * bitmap.stride, (bottom + 1) * bitmap.stride, bitmap.stride)
             levels = b"".join(pixels[start + left : start + right + 1] for start in starts)
-            return max(levels) <= min(_MAX_DARK_LEVEL, min(levels) + _MAX_FLAT_CONTRAST)
+            return max(levels) - min(levels) <= _MAX_FLAT_CONTRAST
 
         run_length = 0
         for index in _until(deadline, range(text.count_chars())):
             if not chr(min(raw.FPDFText_GetUnicode(text, index), 0x10FFFF)).isalnum():
                 continue
             letter = text.get_charbox(index)
-            is_covered = any(_has_centre(box, letter) for box in boxes) and is_black(letter)
+            is_covered = any(_has_centre(box, letter) for box in boxes) and is_blank(letter)
             run_length = run_length + 1 if is_covered else 0
             if run_length >= _MIN_WORD_CHARS:
                 return True
