@@ -3,8 +3,8 @@
 import sqlite3
 from collections.abc import Collection, Iterator
 
+from pkn_protocol.control.work import DeletionMode
 from pkn_protocol.records.ids import Cid
-from pknd.items.deleting.plans import DeletionMode
 from pknd.items.links.companion_files import companion_files, is_recording, trashed_transcripts
 from pknd.items.versions.editors import is_admin, is_own
 from pknd.social.trust.view import PeopleView
