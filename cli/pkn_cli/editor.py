@@ -45,22 +45,12 @@ class EditorFile:
         Raises:
             Failure: the editor did not start, or it ended with an error.
         """
-        editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
         started_at = time.monotonic()  # noqa: TID251 - the command has no Environment
         # Backdating the file makes a save visible even where file times are coarse.
         backdated_mtime = self.path.stat().st_mtime - _MTIME_RESOLUTION_SECONDS
         os.utime(self.path, (backdated_mtime, backdated_mtime))
         mtime_before = self._mtime_ns()
-        try:
-            status = system.run_editor(editor, self.path)
-        except (OSError, subprocess.SubprocessError) as error:
-            raise Failure("editor-failed", f'the editor "{editor}" did not start: {error}') from error
-        if status in _CANNOT_RUN_EXIT_STATUSES:
-            raise Failure("editor-failed", f'the editor "{editor}" did not start', "check VISUAL and EDITOR")
-        if status:
-            raise Failure(
-                "editor-failed", f'the editor "{editor}" ended with an error, so nothing was published'
-            )
+        run_editor(self.path)
         self.is_saved = self.is_changed or self._mtime_ns() not in (mtime_before, None)
         seconds = time.monotonic() - started_at  # noqa: TID251
         self._editor_may_be_open = not self.is_saved and seconds < _INSTANT_EXIT_SECONDS
@@ -110,6 +100,19 @@ class EditorFile:
             return self.path.stat().st_mtime_ns
         except FileNotFoundError:
             return None
+
+
+def run_editor(path: Path) -> None:
+    """Run the user's editor on a file, and raise Failure if it does not start or ends with an error."""
+    editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
+    try:
+        status = system.run_editor(editor, path)
+    except (OSError, subprocess.SubprocessError) as error:
+        raise Failure("editor-failed", f'the editor "{editor}" did not start: {error}') from error
+    if status in _CANNOT_RUN_EXIT_STATUSES:
+        raise Failure("editor-failed", f'the editor "{editor}" did not start', "check VISUAL and EDITOR")
+    if status:
+        raise Failure("editor-failed", f'the editor "{editor}" ended with an error, so nothing was published')
 
 
 def open_editor(text: str) -> EditorFile:

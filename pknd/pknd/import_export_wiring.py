@@ -12,6 +12,7 @@ from pknd.exporting.own_feeds import OwnFeeds
 from pknd.feeds.enclosures import EnclosureDownloader
 from pknd.feeds.refresher import FeedRefresher
 from pknd.feeds.service import FeedService
+from pknd.followed_folders.item_files import ItemFiles
 from pknd.followed_folders.readers.service import FolderReaders
 from pknd.followed_folders.service import FollowedFolderService
 from pknd.formats.media.feed_reader import FeedReader
@@ -78,6 +79,7 @@ class ImportExportServices:
         self._importer = importer
         self.backup_notes = BackupNotes(env.home, items.service.publish)
         self.folders: FollowedFolderService = FollowedFolderService(env, importer, self._config)
+        self.item_files = ItemFiles(env.store, items.service, self.folders)
         self.folder_readers = FolderReaders(env, importer, items.audience_changer, self.folders)
         self.selections = Selections(env, items, self.folder_readers)
         bundles = BundleImport(

@@ -16,6 +16,7 @@ from pkn_cli.output.amounts import size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
+from pkn_cli.own_files import find_own_file
 from pkn_cli.saving import mark_download, safe_name, save_file
 from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
 from pkn_protocol.mails import name_for_saving
@@ -66,11 +67,12 @@ _SAFE_SUFFIXES_BY_TYPE = {
 
 The usual suffix of each type comes first.
 """
+_SAFE_SUFFIXES = frozenset().union(*_SAFE_SUFFIXES_BY_TYPE.values())
 
 
 @command(
     "open",
-    prints="the path of the temporary copy, and its size.",
+    prints="the path of your file, or of the temporary copy with its size.",
     examples=["pkn open h2kq7xmv3a"],
 )
 @click.argument("item")
@@ -78,12 +80,16 @@ def open_item(app: App, item: str) -> None:
     """Open the content of an item in your system's program.
 
     This works for pictures, recordings, films, PDFs, texts and documents. Scripts, programs, web pages and
-    other content that could run are refused. The program gets a temporary copy, which a later pkn open
-    deletes.
+    other content that could run are refused. On a terminal, the program gets your own file of a followed
+    folder. Otherwise it gets a temporary copy, which a later pkn open deletes.
     """
     detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
     name = _choose_file_name(item, detail)
     opener = _find_opener()
+    if file := find_own_file(app, item, lambda file: Path(file.path or "").suffix.lower() in _SAFE_SUFFIXES):
+        opener(file)
+        app.say(sanitized(str(file)))
+        return
     _delete_old_copies()
     folder = Path(tempfile.mkdtemp(prefix=_TEMP_FOLDER_PREFIX))
     path = folder / name

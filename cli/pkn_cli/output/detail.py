@@ -259,6 +259,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
     if properties and item.audience != "private":
         properties.append(dim("(only you see them)"))
     yield from _build_multiline_field("properties", properties, show_all=True)
+    yield "file", sanitized(item.source_file or "")
     if item.versions > 1:
         people = [name_of(contributor) for contributor in item.contributors]
         yield "versions", f"{item.versions} by {_join_names(people, show_all)}"

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import wraps
+from pathlib import PurePath
 from typing import Any
 
 import click
@@ -30,6 +31,7 @@ ITEM_FIELDS: Fields[ItemSummary] = {
     "tags": lambda item: ",".join(item.tags),
     "excerpt": lambda item: item.excerpt,
     "id": lambda item: item.item,
+    "path": lambda item: PurePath(item.source_file) if item.source_file else "",
 }
 
 
@@ -61,6 +63,12 @@ def print_field_lines[Result](
     results: Iterable[Result], reference: Callable[[Result], str], fields: Chosen[Result]
 ) -> None:
     for result in results:
-        # No value may bring a tab or a line of its own.
-        values = (sanitized(" ".join(str(field(result)).split())) for field in fields)
+        values = (sanitized(_in_one_cell(field(result))) for field in fields)
         click.echo("\t".join((accent(reference(result)), *values)))
+
+
+def _in_one_cell(value: object) -> str:
+    """No value may bring a tab or a line of its own. A path keeps its spaces, so that it still opens."""
+    if isinstance(value, PurePath):
+        return " ".join(str(value).replace("\t", " ").splitlines())
+    return " ".join(str(value).split())

@@ -56,7 +56,7 @@ from pknd.importing.held_back.merge_conflicts import CONFLICT_IN_CODE_NOTICE
 from pknd.importing.import_files import Importer
 from pknd.importing.matching.missing_files import find_freed_names, find_missing_paths
 from pknd.importing.scan import describe_failure
-from pknd.items.publishing.consent import Consent
+from pknd.items.publishing.consent import Consent, with_consent
 from pknd.items.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -175,6 +175,7 @@ class FolderFollower:
         self._first_event_at: float | None = None
         """Time of the first event since the last scan."""
         self._needs_rescan = True
+        self._pass_lock = asyncio.Lock()
 
     @property
     def waiting_count(self) -> int:
@@ -351,13 +352,28 @@ class FolderFollower:
         try:
             while True:
                 await self._wait_while_paused()
-                await self._scan_and_publish()
+                async with self._pass_lock:
+                    await self._scan_and_publish()
                 self._update_problems()
                 if await self._wakeup.wait(self._next_scan_time() - self._env.monotonic()):
                     self._needs_rescan = True
                     self._first_event_at = self._first_event_at or self._env.monotonic()
         finally:
             self._watch(frozenset())
+
+    async def import_now(self, path: Path) -> str | None:
+        """Import a file without waiting for its rest period. Return what pkn has to say about it."""
+        name = str(path)
+        async with self._pass_lock:
+            self._request_whole_scan()
+            await self._scan_folder(now := self._env.monotonic())
+            if (state := self._debouncer.waiting_files.get(name)) is not None:
+                # As for any followed file, a yes is given afterwards, to the folder's question.
+                with with_consent(Consent()):
+                    await self._publish({name: state}, now)
+        if held_back := self._held_back_files.get(name):
+            return held_back.reason
+        return self._failed[name][2] if name in self._failed else self.file_notes.get(format_path(path))
 
     def retry_failed(self) -> None:
         """Retry the failed imports now, without waiting for their retry delay."""

@@ -362,6 +362,11 @@ class FollowedFolderService:
             return replace(folder, default_audience=choice.audience)
         return replace(folder, audience=choice.audience)
 
+    def follower_of(self, file: Path) -> FolderFollower | None:
+        """Return the follower of the folder that a file lies in, unless it waits for the user's review."""
+        follower = next(filter(None, map(self._followers.get, file.parents)), None)
+        return follower if follower and follower.state != shapes.PAUSED else None
+
     def _find_follower(self, path: str) -> FolderFollower:
         # A folder that is away cannot be resolved, so the path is also tried as it was given.
         followed_path = next(

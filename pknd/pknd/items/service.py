@@ -46,7 +46,6 @@ from pknd.base.errors import DomainError
 from pknd.base.libraries.registry import LibraryError
 from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
-from pknd.formats.capture.files.reading import format_path as shown_path
 from pknd.formats.capture.notes.properties import format_value, read_properties
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.items.contents.previews import Media
@@ -113,7 +112,7 @@ from pknd.items.remarks.unanswered import list_unanswered
 from pknd.items.remarks.verdicts import find_texts_to_review
 from pknd.items.remarks.views import describe_comments, with_remark_details
 from pknd.items.sign_offs.ledger import read_sign_off_status
-from pknd.items.sources.files import find_source_path, warn_of_source_file
+from pknd.items.sources.files import warn_of_source_file
 from pknd.items.sources.note_pictures import find_outdated_readers, find_pictures, is_picture_due
 from pknd.items.sources.older_copies import list_shared_copies, warn_of_older_copies
 from pknd.items.sources.publish import Amendment, UnchangedItem, is_piped_mail, prepare_publication
@@ -828,7 +827,6 @@ class Items:
                     tags_by=tuple(tag for tag in detail.tags_by if not tag.own),
                     has_own_tags=True,
                 )
-            path = find_source_path(db, version.record.item_id)
             return replace(
                 detail,
                 related=self._find_similar_items(db, version) if related else (),
@@ -842,7 +840,6 @@ class Items:
                     version.record.item_id,
                     merged_text.ids if merged_text else [version.record.id],
                 ),
-                source_file=None if path is None else shown_path(path),
                 properties=tuple(
                     Property(field.name, format_value(field.value))
                     for field in read_properties(properties_of(db, version.record.item_id))

@@ -111,6 +111,8 @@ class ItemSummary:
     """The readers of an item for several named people, without its author. `audience` joins their names."""
     by_assistant: bool = field(default=False, kw_only=True)
     """Whether the user's assistant wrote this version."""
+    source_file: str | None = field(default=None, kw_only=True)
+    """The file on this computer that the item was published from."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -441,6 +441,8 @@ def _bind_import_export_routes(router: Router, services: Services) -> None:
     bind(work.IMPORT, import_paths)
     bind(work.VERIFY, services.import_export.work.verify)
     bind(folders.FOLDERS, services.import_export.folders.list_folders)
+    bind(folders.ITEM_FILE, services.import_export.item_files.find)
+    bind(folders.IMPORT_ITEM_FILE, services.import_export.item_files.import_now)
     bind(folders.FOLLOW, services.import_export.folders.follow)
     bind(folders.PRUNE, services.import_export.folders.prune)
     bind(folders.SHARE_KEPT, services.import_export.folders.share_kept)

@@ -87,6 +87,7 @@ def detail_of(
         author_left=summary.author_left,
         begun_by=summary.begun_by,
         by_assistant=summary.by_assistant,
+        source_file=summary.source_file,
         colleague=summary.colleague,
         through=summary.through,
         known_by=summary.known_by,

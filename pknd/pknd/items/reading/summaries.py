@@ -1,7 +1,9 @@
 """Summaries of items for lists and search results."""
 
+import os
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 from pkn_protocol.control.summaries import Contributor, ItemSummary
@@ -13,6 +15,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.syntax.excerpts import plain_excerpt
 from pknd.items.contents.document_excerpts import local_excerpt
 from pknd.items.links.companion_files import episode_of
@@ -31,6 +34,7 @@ from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, get_record
 from pknd.storage.store.records.quotas.supplied import copy_of
 from pknd.storage.store.sources.feeds import feed_title
+from pknd.storage.store.sources.source_files import paths_of
 
 
 @value_class
@@ -70,7 +74,8 @@ def summaries_of(
     complete = complete_records(db, [version.rowid for version in versions if version.rowid])
     judged = items_with_verdicts(db, (version.record.item_id for version in versions))
     tagged = items_tagged_by(db, view.me, [version.record.item_id for version in versions])
-    return [_summarise(db, version, view, holders, complete, judged, tagged) for version in versions]
+    files = paths_of(db, [version.record.item_id for version in versions])
+    return [_summarise(db, version, view, holders, complete, judged, tagged, files) for version in versions]
 
 
 def _summarise(
@@ -81,6 +86,7 @@ def _summarise(
     complete_rows: Collection[int],
     judged_items: Collection[Cid],
     tagged_items: Collection[Cid],
+    files: Mapping[Cid, Sequence[Path]],
 ) -> ItemSummary:
     record = version.record
     item = record.body
@@ -132,6 +138,7 @@ def _summarise(
         kept_by=kept_by,
         carrier=carrier,
         sent=is_source or is_enclosure(record),
+        source_file=next(map(format_path, filter(os.path.lexists, files[record.item_id])), None),
         verified=True,
         doubted=record.author in view.doubted_authors,
         verdicts=verdicts_on(db, version, view) if record.item_id in judged_items else (),
