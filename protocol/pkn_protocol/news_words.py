@@ -183,19 +183,24 @@ def people_sentences(news: News, teams_of_two: Container[str] = ()) -> Iterator[
         subject = Subject(truster.id, truster.name, claimed=True)
         yield PeopleSentence("{who} trusts you", [subject], {}, Offer.TRUST)
     for is_trashed in (False, True):
-        if files := [file for file in news.deleted_files if file.trashed == is_trashed]:
-            yield _deleted_files_sentence(files)
+        files = [file for file in news.deleted_files if file.trashed == is_trashed]
+        for how in dict.fromkeys(file.how for file in files):
+            yield _deleted_files_sentence([file for file in files if file.how == how])
 
 
 def _deleted_files_sentence(files: Sequence[DeletedFile]) -> PeopleSentence:
     first, *others = files
     facts = {"path": first.path, "item": first.id, "more": f"{len(others):,}"}
     subject = "{path} and {more} more were" if others else "{path} was"
-    items = "their items" if others else "its item"
+    event = f"{first.how} in a followed folder" if first.how else "deleted from a followed folder"
+    noun = "earlier item" if first.how else "item"
+    items = f"their {noun}s" if others else f"its {noun}"
     if first.trashed:
-        pattern = f"{subject} deleted from a followed folder, and {items} went into the trash"
+        pattern = f"{subject} {event}, and {items} went into the trash"
+        if first.how and any(file.in_circle for file in files):
+            pattern += ", which the team's members can still open"
         return PeopleSentence(pattern, [], facts, Offer.SHOW_TRASH)
-    pattern = f"{subject} deleted from a followed folder, and pkn asks what becomes of {items}"
+    pattern = f"{subject} {event}, and pkn asks what becomes of {items}"
     return PeopleSentence(pattern, [], facts, Offer.LIST_FOLDERS)
 
 

@@ -214,7 +214,7 @@ def _state_lines(item: ItemDetail) -> Iterator[str]:
         trashed_by_text = "" if item.trashed_by is None else f" by {name_of(item.trashed_by)}"
         fate = "; only you can read it" if item.in_own_trash else ""
         fate += f", and it is erased after {format_date(item.erased_after)}" if item.erased_after else ""
-        fate = "; its file is gone, and it returns with the file" if item.waits_for_file else fate
+        fate = "; it left with its file, and can return with it" if item.waits_for_file else fate
         yield from _wrap_to_terminal(f"moved to the trash{trashed_by_text}, {ago(item.trashed)}{fate}")
     if item.size and not item.have_payload:
         yield from _wrap_to_terminal(_describe_content_location(item))

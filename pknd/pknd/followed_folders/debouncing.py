@@ -10,6 +10,8 @@ from pkn_protocol.values import dataclass, value_class
 
 MAX_DEBOUNCE_PERIODS = 60
 """A file that keeps changing is published after this many rest periods: an hour by default."""
+MIN_MISSING_S = 0.25
+"""A file is missing or empty for a moment while an editor saves it, however short the rest period is."""
 
 
 @value_class
@@ -104,6 +106,8 @@ class ChangeDebouncer:
         )
 
     def _settle_time(self, waiting: _WaitingFile) -> float:
+        if not waiting.state.size:
+            return waiting.last_change_at + max(self._debounce_seconds, MIN_MISSING_S)
         return min(
             waiting.last_change_at + self._debounce_seconds,
             waiting.first_change_at + MAX_DEBOUNCE_PERIODS * self._debounce_seconds,

@@ -34,10 +34,11 @@ from pknd.base.failures import known_cause
 from pknd.base.tasks import run_with_restarts
 from pknd.base.threads import threadsafe_callback
 from pknd.followed_folders.attachments import find_waiting_attachments, is_note, may_be_attachment
-from pknd.followed_folders.debouncing import ChangeDebouncer, FileState
+from pknd.followed_folders.debouncing import MIN_MISSING_S, ChangeDebouncer, FileState
 from pknd.followed_folders.disappearances import Disappearances
 from pknd.followed_folders.events import FolderWatcher
 from pknd.followed_folders.left_out import LeftOutRecorder
+from pknd.followed_folders.new_rules import NewRules
 from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.followed_folders.scan import (
     UNREADABLE_STATE,
@@ -62,7 +63,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.settings import FOLDER_NARROWINGS
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
-from pknd.storage.store.sources.gone_files import predates_upgrade, vacated_paths, with_fate
+from pknd.storage.store.sources.gone_files import (
+    gone_from,
+    predates_upgrade,
+    select_live,
+    vacated_paths,
+    with_fate,
+)
 from pknd.storage.store.sources.held_back import hash_path
 from pknd.storage.store.sources.link_states import LinkState, set_link_states, with_link_state
 from pknd.storage.store.sources.source_files import Fate, Source, lift_bans, source_at
@@ -88,8 +95,8 @@ The first applies while nothing changes, and the second while files change const
 """
 _MIN_FILES_FOR_PARTIAL_SCANS = 500
 """Size of a folder from which a changed note is looked at alone. A smaller one is scanned in milliseconds."""
-_MIN_MISSING_S = 0.25
-"""A file is missing for a moment while an editor saves it, however short the rest period is."""
+_MAX_ROW_GAP_S = 2.0
+"""Files that are marked or emptied within this time of each other count as changed at once."""
 _MAX_FILE_NOTES = 200
 _ERASED_WORDS_NOTICE = Notice(
     f"its change was not published: {ERASED_NOTICE}; {CHECK_FILE_HINT}", code=ERASED_NOTICE.code
@@ -137,14 +144,8 @@ class FolderFollower:
         """Warnings of notes that one of their lines keeps from the folder's readers."""
         self.changed_sent_paths: set[str] = set()
         """The changed files whose notes went with answers. A report names the copies that still exist."""
-        self.newly_ignored: set[Path] = set()
-        """Files and folders that are ignored now, but that an earlier release imported."""
-        self.reported_paths: tuple[Path, ...] = ()
-        """Files that are ignored now but still shared, and that the user has been told about.
-
-        They stay in the folder's report until the daemon stops.
-        """
         self._env = env
+        self._new_rules = NewRules(env.store, folder.path)
         self._importer = importer
         self._debouncer = ChangeDebouncer(folder.quiet_seconds)
         self._failed: dict[str, tuple[bytes, float, str]] = {}
@@ -182,7 +183,7 @@ class FolderFollower:
         """The number of changed and deleted files that are not dealt with yet."""
         return (
             len(self._debouncer)
-            + (0 if self._prune_at is None else len(self._missing_paths))
+            + (0 if self._prune_at is None else len(self._missing_paths) + len(self._new_rules.sources))
             + self._stale_count
         )
 
@@ -200,7 +201,7 @@ class FolderFollower:
         held_back = dict(self._held_back_files)
 
         def find_republished(db: sqlite3.Connection) -> list[str]:
-            return [path for path, file in held_back.items() if source_at(db, Path(path)) != file.source]
+            return [path for path, file in held_back.items() if _find_source(db, Path(path)) != file.source]
 
         # A command that names the file changes nothing in the folder.
         for path in await self._env.store.read(find_republished) if held_back else ():
@@ -309,7 +310,9 @@ class FolderFollower:
 
         def read(db: sqlite3.Connection) -> dict[str, _HeldBackFile]:
             return {
-                path: _HeldBackFile(stamps[path], reasons[format_path(Path(path))], source_at(db, Path(path)))
+                path: _HeldBackFile(
+                    stamps[path], reasons[format_path(Path(path))], _find_source(db, Path(path))
+                )
                 for path in paths
             }
 
@@ -504,6 +507,7 @@ class FolderFollower:
             left_out=[*self.skipped_files, *held_back],
             later_files=[file.path for file in self._last_scan.changed.values() if file.path not in paths],
             missing=self._missing_paths,
+            newly_ignored=self._new_rules.sources,
         )
 
     def _request_whole_scan(self) -> None:
@@ -553,7 +557,7 @@ class FolderFollower:
             self._env.store,
             self.folder,
             self._known_stamps,
-            rechecks_ignore_rules=not self._last_scan.folders,
+            earlier_folders=self._last_scan.folders,
         )
         scan_result = None if is_denied else await run_in_own_thread(run_scan)
         self._scanned_at = self._env.monotonic()
@@ -572,8 +576,10 @@ class FolderFollower:
         self._whole_scan_due_at = self._scanned_at + WATCHED_SCAN_INTERVAL_S if is_large else -inf
         await self._take_missing(scan_result, first_event_at or now)
         await self._take_changes(scan_result, now, first_event_at)
+        skipped_paths = {file.path for file in scan_result.skipped_files}
         for path in self.file_notes.keys() - scan_result.stamps.keys():
-            del self.file_notes[path]
+            if skipped_paths.isdisjoint(Path(path).parents):
+                del self.file_notes[path]
         await self._forget_stale_stamps(scan_result)
         # The other stamps would only take memory until the next scan.
         scan_result.stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
@@ -616,12 +622,13 @@ class FolderFollower:
         vacated = await store.read(
             lambda db: find_freed_names(db, self.folder.path, scan_result.stamps, scan_result.skipped_files)
         )
-        if vacated - self._vacated_bans:
+        has_new_rule = await self._new_rules.update(scan_result.skipped_files)
+        if has_new_rule or vacated - self._vacated_bans:
             self._postpone_pruning(since)
         self._vacated_bans = vacated
 
     def _postpone_pruning(self, since: float) -> None:
-        self._prune_at = since + max(self.folder.quiet_seconds, _MIN_MISSING_S)
+        self._prune_at = since + max(self.folder.quiet_seconds, MIN_MISSING_S)
 
     async def _take_changes(self, scan_result: FolderScan, now: float, first_event_at: float | None) -> None:
         """Let a scan's changed files begin or continue their rest."""
@@ -630,7 +637,6 @@ class FolderFollower:
         self._held_back_files = {
             path: file for path, file in self._held_back_files.items() if path in scan_result.changed
         }
-        self.newly_ignored.update(file.path for file in scan_result.skipped_files if file.is_newly_skipped)
         waiting = self._debouncer.waiting_files
         changed = {path: waiting.get(path) for path in scan_result.changed if self._should_import(path, now)}
         states = await run_in_own_thread(partial(read_file_states, changed))
@@ -662,7 +668,8 @@ class FolderFollower:
         is_pruning = self._prune_at is not None and now >= self._prune_at
         if not (paths or is_pruning):
             return
-        empty_paths = {path for path in paths if not settled[path].size}
+        empty_items = await self._find_items(path for path in paths if not settled[path].size)
+        empty_paths = {path for path, item in empty_items.items() if item is None}
         # Failed notes come along, since they decide who sees their pictures.
         if bool(self._failed) and await run_in_own_thread(lambda: any(map(may_be_attachment, paths))):
             paths += [path for path in self._failed if is_note(path) and path not in self._debouncer]
@@ -676,7 +683,6 @@ class FolderFollower:
 
         files = [self._last_scan.changed[path] for path in paths if path not in empty_paths]
         selection = replace(self._select(files, find_postponed), have_missing_rested=is_pruning)
-        await self._report_empty_files(sorted(empty_paths))
         error_by_path: dict[str, str] = {}
         if selection.files or is_pruning:
             for file in selection.files:
@@ -689,7 +695,7 @@ class FolderFollower:
                 self._prune_at = now + MIN_RETRY_DELAY_S if is_pruning else self._prune_at
                 error_by_path = dict.fromkeys((format_path(Path(path)) for path in paths), error.line())
             else:
-                self._prune_at = None if is_pruning else self._prune_at
+                await self._finish_pruning(has_pruned=is_pruning)
                 error_by_path = {file.path: file.error for file in summary.failed}
                 # Such a file is tried again, so its note is back after a restart.
                 error_by_path |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
@@ -744,16 +750,17 @@ class FolderFollower:
                     return step
         raise RuntimeError("the import had no summary")
 
-    async def _report_empty_files(self, paths: Sequence[str]) -> None:
-        """Add a notice for each published file that is empty now.
-
-        A failing drive or program may have emptied the file.
-        """
-        for path in paths:
-            if source := await self._env.store.read(partial(source_at, path=Path(path))):
-                name = format_path(source.path)
-                self.file_notes[name] = "it is empty now, and its published version stays as it was"
-                self._noted_items[name] = source.item
+    async def _finish_pruning(self, *, has_pruned: bool) -> None:
+        """Note what an import has dealt with, and plan another for the marked and emptied files."""
+        await self._new_rules.confirm(has_pruned=has_pruned)
+        if has_pruned:
+            self._prune_at = None
+            return
+        undecided = await self._env.store.read(lambda db: with_fate(db, self.folder.path, Fate.OPEN))
+        if paths := {source.path for source in undecided if source.cause}:
+            self._missing_paths |= paths
+            gap_s = min(max(self.folder.quiet_seconds, MIN_MISSING_S), _MAX_ROW_GAP_S)
+            self._prune_at = max(self._prune_at or 0.0, self._env.monotonic() + gap_s)
 
     async def forget_outdated_notes(self) -> None:
         """Forget the notes on files that have since got an item, lost it, or got one for other readers."""
@@ -776,6 +783,9 @@ class FolderFollower:
             FileNote(file.path, f"the team already has it from {file.note}, so it is there twice now")
             for file in summary.unconfirmed
         ]
+        other_notes += (
+            FileNote(file.path, f"it {file.describe_trashing()}") for file in summary.trashed if file.how
+        )
         for file_note in summary.notes:
             note = file_note.note
             if NoticeCode.CREDENTIAL_IN_CHANGE.matches(note):
@@ -855,6 +865,11 @@ class FolderFollower:
             )
             # Something may have changed before the watch began.
             self._notify_change()
+
+
+def _find_source(db: sqlite3.Connection, path: Path) -> Source | None:
+    """Find a path's item, which may also be one that has left the trash without its file."""
+    return source_at(db, path) or next(iter(select_live(db, gone_from(db, path))), None)
 
 
 def files_with_erased_words(summary: ImportSummary) -> list[str]:

@@ -38,8 +38,8 @@ class FolderScan:
 
     known_stamps: AbstractSet[bytes] = frozenset()
     """The stamps of the files that were imported already."""
-    rechecks_ignore_rules: bool = False
-    """Whether ignore rules are applied to known files too."""
+    earlier_folders: Mapping[str, int] = field(default_factory=dict)
+    """The `folders` of the last scan. Known files pass their ignore rules again if these have changed."""
     held_back_marks: AbstractSet[bytes] = frozenset()
     """Hashes of the paths and inodes of the folders that are held back: not shared without approval."""
     may_enter: Callable[[Path], bool] = field(default=lambda _: False)
@@ -48,16 +48,17 @@ class FolderScan:
     """The only files to look at, with the folders above them. None means all."""
     stamps: dict[str, bytes] = field(default_factory=dict)
     """The stamp of each file, by path."""
-    folders: set[str] = field(default_factory=set)
-    """The folders that the scanned files lie in."""
+    folders: dict[str, int] = field(default_factory=dict)
+    """The folders that the scanned files lie in, each with the fingerprint of its ignore rules."""
     changed: dict[str, FoundFile] = field(default_factory=dict)
     """The files to import, by path: those whose stamp is not known yet."""
     skipped_files: list[FoundFile] = field(default_factory=list)
     """The files that are left out, or cannot be imported."""
     duration_s: float = 0.0
 
-    def record_folder(self, folder: str) -> None:
-        self.folders.add(folder)
+    def record_folder(self, folder: str, rules: IgnoreRules) -> bool:
+        self.folders[folder] = rules.fingerprint
+        return self.folders[folder] != self.earlier_folders.get(folder)
 
     def covers(self, path: str) -> bool:
         return self.focus is None or path in self.focus
@@ -71,7 +72,7 @@ class FolderScan:
             return None
         return "this whole folder was left out before"
 
-    def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
+    def is_known(self, entry: os.DirEntry[str]) -> bool:
         """Record a file's stamp, and tell whether the file is unchanged and can be skipped."""
         try:
             # On Windows the entry's own size and time may be old.
@@ -79,11 +80,7 @@ class FolderScan:
         except FileNotFoundError:
             return True
         stamp = self.stamps[entry.path] = compute_stamp(entry.path, file_stat)
-        # A program's settings may have begun to hide a shared file, and the user is told of that.
-        rechecks = self.rechecks_ignore_rules or rules.program_files
-        return stamp in self.known_stamps and not (
-            rechecks and rules.excluding_file(entry.path, is_folder=False)
-        )
+        return stamp in self.known_stamps
 
 
 def scan_folder(
@@ -91,7 +88,7 @@ def scan_folder(
     folder: FollowedFolder,
     known_stamps: AbstractSet[bytes],
     *,
-    rechecks_ignore_rules: bool = False,
+    earlier_folders: Mapping[str, int] | None = None,
     allowed: Sequence[Path] = (),
     focus: AbstractSet[str] | None = None,
 ) -> FolderScan | None:
@@ -118,7 +115,7 @@ def scan_folder(
             partial(has_sources_below, folder=tree)
         )
 
-    result = FolderScan(known_stamps, rechecks_ignore_rules, held_back_marks, may_enter, focus)
+    result = FolderScan(known_stamps, earlier_folders or {}, held_back_marks, may_enter, focus)
     for file in walk([folder.path], known_files=result):
         if file.problem is None and file.skip_reason is None:
             result.changed[str(file.path)] = file

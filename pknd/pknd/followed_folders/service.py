@@ -25,11 +25,12 @@ from pkn_protocol.control.folders import (
 from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, NoticeCode, Step
-from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, LeftItem, Progress
+from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.base.tasks import run_with_restarts
 from pknd.followed_folders.follower import FolderFollower, files_with_erased_words, list_held_changes
+from pknd.followed_folders.new_rules import NewRules
 from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.followed_folders.scan import scan_folder
 from pknd.formats.capture.files.folder import mailbox_import_error
@@ -40,15 +41,10 @@ from pknd.importing.held_back.newly_private import mark_newly_private
 from pknd.importing.import_files import Importer
 from pknd.importing.pruning import describe_gone
 from pknd.importing.reporting.left_behind import (
-    LEFT_OUT_AUDIENCE,
-    find_still_shared,
-    find_unreported_attachments,
-    mark_reported,
     report_overshared_items,
     with_overshared_items,
 )
 from pknd.importing.reporting.sent_copies import sent_copy_notes
-from pknd.importing.round_trip.unpacked_exports import SHARED_EARLY_NOTICE
 from pknd.importing.structure.folder_planning import needs_folder_name_consent
 from pknd.importing.structure.relinking import stored_dead_links
 from pknd.items.publishing.consent import Consent, check_readers_are_agreed, current_consent, with_consent
@@ -173,6 +169,9 @@ class FollowedFolderService:
         await self._env.store.pause.allow(f"folder {folder.path}")
         follower = FolderFollower(self._env, self._importer, folder)
         await follower.record_held_back(summary, scan_result.stamps)
+        if is_new:
+            # A rule that comes before the follower's first scan is a new one.
+            await NewRules(self._env.store, folder.path).update(scan_result.skipped_files)
         self._start_follower(follower)
         yield await report_overshared_items(
             self._env.store, summary, import_request.paths, self._importer.people
@@ -237,21 +236,14 @@ class FollowedFolderService:
                 alerts.append(AlertKind.FOLDER_KEPT_BACK.fault(text))
             if gone := await self._list_gone(path, Fate.ASKED):
                 names = summarise_names([source.path.name for source in gone], 3)
-                text = (
-                    f"pkn asks what becomes of the items of files deleted from {format_path(path)}: {names}"
-                )
+                how = f"{gone[0].cause.label} in" if gone[0].cause else "deleted from"
+                text = f"pkn asks what becomes of the items of files {how} {format_path(path)}: {names}"
                 alerts.append(AlertKind.FOLDER_DELETED_FILE.note(text, since=min(file.gone for file in gone)))
             if conflicted_paths := [
                 file.path for file in follower.failed_files if NoticeCode.MERGE_CONFLICT.matches(file.error)
             ]:
                 text = f"a followed folder waits for the merge conflict in {conflicted_paths[0]}"
                 alerts.append(AlertKind.FOLDER_CONFLICT.fault(text))
-            if await self._find_unreported_items(follower):
-                text = f"some files in {format_path(path)} are left out now, but were shared earlier"
-                alerts.append(AlertKind.FOLDER_LEFT_OUT.fault(text))
-            if early_paths := await self._find_shared_early(follower):
-                text = f"{early_paths[0]} was shared before pkn could tell that it belongs to an export"
-                alerts.append(AlertKind.FOLDER_EXPORT_SHARED.fault(text))
             if warnings := await follower.narrowing_warnings.list_lines():
                 alerts.append(AlertKind.FOLDER_NARROWED.note(summarise_names(warnings, 3)))
             notes = [
@@ -264,31 +256,6 @@ class FollowedFolderService:
                 kind = AlertKind.FOLDER_NEW_RULE if is_still_shared else AlertKind.FOLDER_CREDENTIAL
                 alerts.append(kind.fault(": ".join(path_and_note)))
         return alerts
-
-    async def _find_shared_early(self, follower: FolderFollower) -> list[str]:
-        """List the files of exports that went out too early, and whose items the user has not retracted."""
-        paths = {path for path, note in follower.file_notes.items() if note == SHARED_EARLY_NOTICE}
-        if not paths:
-            return []
-        roots = [str(follower.folder.path)]
-        summary = await self._env.store.read(
-            lambda db: with_overshared_items(db, ImportSummary(0, 0, (), {}), roots, self._importer.people)
-        )
-        return [left_item.path for left_item in summary.left if left_item.path in paths]
-
-    async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
-        """Find the items that are still shared, although their files are ignored or have fewer readers now.
-
-        Items that the user has already been told about are omitted.
-        """
-        paths = list(follower.newly_ignored)
-        people = self._importer.people
-        return await self._env.store.read(
-            lambda db: [
-                *find_still_shared(db, paths, people, only_unreported=True),
-                *find_unreported_attachments(db, follower.folder.path, people),
-            ]
-        )
 
     async def list_for_review(self) -> list[ReviewEntry]:
         """Describe each folder with the files that it would publish now."""
@@ -316,7 +283,8 @@ class FollowedFolderService:
         description = await self._describe_folder(follower)
         await self._env.store.write(partial(unfollow_folder, path=folder_path))
         await self._stop_follower(folder_path)
-        await self._importer.pruner.set_fate(await self._list_gone(folder_path, Fate.ASKED), Fate.OLD)
+        deleted = [source for source in await self._list_gone(folder_path, Fate.ASKED) if not source.cause]
+        await self._importer.pruner.set_fate(deleted, Fate.OLD)
         return description
 
     async def _folder_from_request(self, request: FollowRequest) -> FollowedFolder:
@@ -399,7 +367,7 @@ class FollowedFolderService:
         steps = [note.next_step for note in follower.unreported_notes.values()]
         follower.unreported_notes.clear()
         if items := [str(step.facts["item"]) for step in steps if step is not None]:
-            await self._env.store.write(lambda db: mark_newly_private(db, items, ()))
+            await self._env.store.write(lambda db: mark_newly_private(db, items))
 
     async def _describe_folder(self, follower: FolderFollower) -> shapes.FollowedFolder:
         folder = follower.folder
@@ -407,17 +375,11 @@ class FollowedFolderService:
         people = self._importer.people
         empty_summary = ImportSummary(0, 0, (), {}, ignored=ignored)
         gone = await self._list_gone(folder.path, Fate.ASKED)
-        if unreported_items := await self._find_unreported_items(follower):
-            await self._env.store.write(partial(mark_reported, items=unreported_items))
-            follower.reported_paths += tuple(
-                Path(left_item.path) for left_item in unreported_items if left_item.now == LEFT_OUT_AUDIENCE
-            )
 
         def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
-            left = tuple(find_still_shared(db, follower.reported_paths, people))
             summary = with_overshared_items(
                 db,
-                replace(empty_summary, gone=describe_gone(db, gone), left=left),
+                replace(empty_summary, gone=describe_gone(db, gone)),
                 [str(folder.path)],
                 people,
             )

@@ -23,6 +23,7 @@ from pknd.formats.capture.notes.drawings import is_canvas, shown_files
 from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.pages.mails import is_mail_file
+from pknd.importing.held_back.barred_items import check_barred_item
 from pknd.importing.held_back.guessed_notes import GuessCheck, SettledGuess
 from pknd.importing.held_back.merge_conflicts import find_merge_conflict
 from pknd.importing.job import ImportJob
@@ -136,7 +137,7 @@ class FileScanner:
     ) -> None:
         """Add the unchanged files of a followed folder that now prove to be parts of an export.
 
-        They become private, and their shared items are reported until the user retracts them.
+        They become private, and pkn asks what becomes of their shared items.
         """
         left_out_paths = {file.path for file in left_out}
         for folder in self._scan.named_paths:
@@ -287,6 +288,7 @@ class FileScanner:
             is_blank=parsed.text is not None and not parsed.text.strip(),
             export_match=export_match,
             stated_audience=parsed.audience,
+            is_private_in_doubt=parsed.is_private_in_doubt,
             open_guess=guess.open_guess,
             overruled_lines=parsed.overruled_lines,
             agreed_keys=guess.agreed_keys,
@@ -310,6 +312,7 @@ class FileScanner:
             guess.wait,
             self._check_retracted(db, scanned, read),
             self._check_return(db, scanned),
+            check_barred_item(db, self._job, scan, scanned),
         )
         scan.add_limits((number, found) for found in limits if found)
         if source is None and read.path in self._shared_mails:
@@ -386,13 +389,12 @@ class FileScanner:
                 notice = f"{scanned.rules.reason}; publish the file by itself to keep it shared"
             return scanned, AtMost(Cause.HISTORY, scanned.rules.reason, audience, notice)
         elif audience and scanned.predates_rules and parsed.has_new_marks:
-            reason = _NEW_MARKS_REASON
             if parsed.audience is not None and widens_audience(parsed.audience, audience):
-                reason = parsed.audience_reason or f"its text says {parsed.audience}"
+                return scanned, None  # The mark counts, and the user is asked about the shared item.
             # Only pkn has changed, and a new version would not take the old one back.
             source = replace(source, file=replace(source.file, digest=scanned.file.digest))
             return replace(scanned, source=source), keep_as_shared(
-                scanned.rules, audience, Cause.HISTORY, reason
+                scanned.rules, audience, Cause.HISTORY, _NEW_MARKS_REASON
             )
         return scanned, None
 

@@ -7,6 +7,7 @@ from pkn_protocol.control.work import FileNote, IgnoredFile, ImportRequest
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.formats.capture.files.reading import format_path
+from pknd.storage.store.sources.source_files import Source
 
 
 @value_class
@@ -32,6 +33,8 @@ class SelectedFiles:
     """The imported files that are not at their paths. None means that `files` are all files of the folder."""
     have_missing_rested: bool = False
     """Whether those files have been missing for so long that they count as gone."""
+    newly_ignored: Sequence[Source] = ()
+    """The files that a new rule excludes, each with its cause and fate. They rest with the missing ones."""
 
 
 def walk_request(request: ImportRequest, *, allows_secrets: bool) -> Iterable[FoundFile]:
@@ -52,7 +55,7 @@ def walk_request(request: ImportRequest, *, allows_secrets: bool) -> Iterable[Fo
 def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
     """List the ignored files and folders, for the summary of an import."""
     return tuple(
-        IgnoredFile(format_path(file.path), file.skip_reason, file.is_secret, file.is_newly_skipped)
+        IgnoredFile(format_path(file.path), file.skip_reason, file.is_secret)
         for file in found_files
         if file.skip_reason is not None and not file.is_held_back
     )

@@ -25,7 +25,7 @@ from pknd.importing.other_programs.exports import ExportConverter, collapse_expo
 from pknd.importing.plan_cache import PlanCache, PlanCacheKeeper
 from pknd.importing.pruning import Pruner
 from pknd.importing.stages.apply import apply_plan, remember_left_out, remember_stamps
-from pknd.importing.stages.decide import FileDecision, ImportPlan, decide
+from pknd.importing.stages.decide import Action, FileDecision, ImportPlan, decide
 from pknd.importing.stages.match import MatchedFiles, match_files
 from pknd.importing.stages.prepare import prepare_import
 from pknd.importing.stages.prune import plan_gone_files, prune
@@ -181,22 +181,25 @@ class Importer:
             while isinstance(planned := await anext(planning), Progress):
                 yield planned
         read, matched, plan = planned
+        kept = plan.select_plans(Action.KEEP)
         if request.dry_run:
-            pruned = await job.read_store(lambda db: plan_gone_files(db, job, read.scan, matched))
+            plans = kept | plan.select_plans(Action.PUBLISH)
+            pruned = await job.read_store(lambda db: plan_gone_files(db, job, read.scan, matched, plans))
             summary = await asyncio.to_thread(
-                lambda: report(job, read, plan, preview(job, read, plan), pruned)
+                lambda: report(job, read, plan, preview(job, read, plan), pruned, matched.ignored)
             )
             await asyncio.to_thread(prepare_import, job, read.scan, plan)
             yield summary
             return
-        if plan.returning and not has_restored:
+        if (plan.returning or plan.unmarked) and not has_restored:
+            await self.pruner.reinstate(plan.unmarked)
             await self.pruner.restore(plan.returning, request.audience if request.again else None)
             return
         async with aclosing(apply_plan(job, read, matched, plan)) as writing:
             while isinstance(applied := await anext(writing), Progress):
                 yield applied
-        pruned = await prune(job, read.scan, matched, self.pruner)
-        summary = await asyncio.to_thread(report, job, read, plan, applied, pruned)
+        pruned = await prune(job, read.scan, matched, {**kept, **applied.published}, self.pruner)
+        summary = await asyncio.to_thread(report, job, read, plan, applied, pruned, matched.ignored)
         await remember_stamps(job, read, plan, applied, summary)
         yield summary
 

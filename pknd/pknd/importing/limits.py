@@ -80,6 +80,8 @@ class Verdict:
     skip: Skip | None = None
     wait: Wait | None = None
     notice: str | None = None  # as in `AtMost`
+    mark: str | None = None
+    """The widest audience that the file states, or that the lack of its program's mark means."""
 
     @property
     def audience(self) -> str:
@@ -102,9 +104,10 @@ def combine(
     """Apply to a file's own rules the limits that the user has not lifted. Their order does not matter."""
     binding = [limit for limit in limits if limit.cause not in consents]
     if not binding:
-        return Verdict(rules, old_audience)
+        return Verdict(rules, old_audience, mark=rules.stated_in_file)
     is_attachment = any(isinstance(limit, ShownBy) for limit in binding)
     skip = wait = notice = None
+    mark = rules.stated_in_file
     for limit in sorted(binding, key=lambda limit: limit.cause, reverse=True):
         match limit:
             case Skip():
@@ -114,13 +117,14 @@ def combine(
             case AtMost():
                 rules = replace(rules, stated_in_file=limit.audience, reason=limit.reason)
                 notice = limit.notice or notice
+                mark = limit.audience if limit.cause is Cause.UNMARKED else None
             case NoNewReaders() if not (is_attachment and limit.spares_attachments):
                 rules = replace(rules, unshown_reason=limit.reason)
             case ShownBy():
                 rules = replace(
                     rules, embedding_audiences=limit.audiences.union(rules.embedding_audiences or ())
                 )
-    return Verdict(rules, old_audience, skip, wait, notice)
+    return Verdict(rules, old_audience, skip, wait, notice, mark)
 
 
 def _join(wait: Wait, other: Wait | None) -> Wait:

@@ -3,6 +3,7 @@
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from functools import partial
 
@@ -18,6 +19,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.folder_choices import FolderChoices
+from pknd.importing.held_back.barred_items import UnmarkedFile
 from pknd.items.publishing.attachments import AttachmentPlan
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.sources.planning import FilePlan
@@ -29,7 +31,15 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import refresh_item
 from pknd.storage.store.sources.gone_files import select_live, set_fate
-from pknd.storage.store.sources.source_files import Fate, Source, path_of
+from pknd.storage.store.sources.source_files import (
+    Fate,
+    GoneCause,
+    Source,
+    move_source,
+    path_of,
+    put_sources,
+    sources_of,
+)
 
 
 @value_class
@@ -44,7 +54,10 @@ class Pruned:
 def describe_gone(db: sqlite3.Connection, sources: Iterable[Source]) -> tuple[GoneFile, ...]:
     return tuple(
         GoneFile(
-            format_path(source.path), cid_text(source.item), state_of(db, source.item).circle is not None
+            format_path(source.path),
+            cid_text(source.item),
+            state_of(db, source.item).circle is not None,
+            source.cause.label if source.cause else "",
         )
         for source in sources
     )
@@ -85,11 +98,16 @@ class Pruner:
             return Pruned()
         store = self._env.store
         states = await store.read(lambda db: [state_of(db, source.item) for source in sources])
-        placements = {state.item: Placement(state.heads, is_fileless=True) for state in states}
+        placements = {
+            source.item: Placement(state.heads, is_fileless=True, is_barred=source.cause is not None)
+            for source, state in zip(sources, states, strict=True)
+        }
+        hidden_notes = {file.item for file in sources if file.cause in (GoneCause.MARKED, GoneCause.IGNORED)}
+        spare = partial(self._spare_attachment, hidden_notes)
         reasons = {}
         problem = ""
         try:
-            async for step in self._trasher.trash_items(placements, self._spare_attachment):
+            async for step in self._trasher.trash_items(placements, spare):
                 if isinstance(step, UnmovedItem):
                     reasons[step.id] = step.reason
         except DomainError as error:
@@ -107,10 +125,13 @@ class Pruner:
         ]
         return Pruned(trashed, staying, failed)
 
-    def _spare_attachment(self, db: sqlite3.Connection, plan: AttachmentPlan) -> AttachmentPlan:
+    def _spare_attachment(
+        self, hidden_notes: AbstractSet[Cid], db: sqlite3.Connection, plan: AttachmentPlan
+    ) -> AttachmentPlan:
         """Keep a picture that has a file of its own, even a missing one, which may only have moved.
 
-        Without its note, the picture has at most its folder's readers.
+        Without its note, the picture has at most its folder's readers. It has none if the note
+        is among the `hidden_notes`, whose files are marked or ignored.
         """
         path = path_of(db, plan.stored.record.item_id)
         if plan.new_audience is not None or path is None:
@@ -119,7 +140,33 @@ class Pruner:
         is_wider = widens_audience(
             choice.audience if choice else PRIVATE, plan.audience, self._publisher.people
         )
-        return replace(plan, new_audience=PRIVATE if is_wider else plan.audience, to_trash=False)
+        is_private = is_wider or not hidden_notes.isdisjoint(plan.deleted_pages)
+        return replace(plan, new_audience=PRIVATE if is_private else plan.audience, to_trash=False)
+
+    async def reinstate(self, unmarked: Sequence[UnmarkedFile]) -> None:
+        """Give files back the items that their marks took. Their items since then go into the trash."""
+        store = self._env.store
+        trashed = await store.read(
+            lambda db: [item for *_, item in unmarked if state_of(db, item).is_trashed]
+        )
+        async for step in self._restorer.restore_many(trashed, RestoreRequest(confirmed=True)):
+            if isinstance(step, UnmovedItem):
+                log.event("trash.not_restored", LogLevel.WARNING, item=step.id)
+
+        def rebind(db: sqlite3.Connection) -> list[Source]:
+            replaced = []
+            for source, new_file, item in unmarked:
+                for marked in select_live(db, sources_of(db, item)):
+                    move_source(db, source.path, new_file.path)
+                    # Without a digest the file counts as changed, so the item gets its present text.
+                    file = replace(new_file, digest=b"", mentions=None)
+                    put_sources(db, [Source(file, item, marked.record)])
+                    refresh_item(db, item)
+                    replaced.append(replace(source, cause=GoneCause.MARKED))
+            return replaced
+
+        if unmarked:
+            await self.trash(await store.write(rebind))
 
     async def restore(self, plans: Collection[FilePlan], named_audience: str | None) -> None:
         """Bring back the items of returning files. `named_audience` has the readers whom the user named."""

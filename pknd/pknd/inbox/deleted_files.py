@@ -15,7 +15,12 @@ def deleted_files(db: sqlite3.Connection, *, after: int) -> tuple[DeletedFile, .
     states = [(source, state_of(db, source.item)) for source in gone_since(db, after)]
     return tuple(
         DeletedFile(
-            format_path(source.path), cid_text(source.item), source.gone, bool(state.circle), state.is_trashed
+            format_path(source.path),
+            cid_text(source.item),
+            source.gone,
+            bool(state.circle),
+            state.is_trashed,
+            source.cause.label if source.cause else "",
         )
         for source, state in sorted(states, key=lambda pair: pair[1].kind == "file")
         if (state.waits_for_file if state.is_trashed else source.fate is Fate.ASKED)

@@ -85,7 +85,7 @@ class ImportRequest:
     A new item with a generic title, such as "Readme", takes the name of its folder.
     """
     prune: bool = False
-    """Put the items of a folder's deleted files into the trash, unless they need the user's yes.
+    """Put the items of deleted, emptied and ignored files into the trash, unless they need the user's yes.
 
     They do if many went at once, if others have written on them, or if they went before the upgrade.
     """
@@ -126,10 +126,7 @@ class IgnoredFile:
     note: str
     secret: bool = False
     corrected: bool = False
-    """Whether an earlier release imported this file, which is ignored now.
-
-    If the file's item is still shared, `ImportSummary.left` reports that once.
-    """
+    """Always false. `ImportSummary.gone` and `trashed` name the items of ignored files."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +135,7 @@ class LeftItem:
 
     `id` and `audience` describe the earlier item. `now` is the file's new audience, or `nobody` if the import
     leaves the file out. An earlier item that has more readers than `now` is reported until it is retracted.
-    That of an unchanged drawing, or of a picture on it, is reported by only one import.
+    If a mark in the file takes those readers, `ImportSummary.trashed` or `gone` has the item instead.
 
     `widened` says that the file's new item has readers whom the earlier item lacks. `too_wide` says that the
     earlier item has readers whom the file no longer allows.
@@ -156,12 +153,21 @@ class LeftItem:
 
 @dataclass(frozen=True, slots=True)
 class GoneFile:
-    """A file that has disappeared from an imported folder. `id` is its item's."""
+    """A file that has disappeared from an imported folder, or counts as deleted. `id` is its item's."""
 
     path: str
     id: str
     in_circle: bool = False
     """Whether the item can go into a circle's trash, which keeps colleagues' edits and comments."""
+    how: str = ""
+    """Internal: what was done to a file that is still there, such as `ignored`."""
+
+    def describe_trashing(self, verb: str = "went") -> str:
+        """Say why the item is in the trash, in words that follow the file's name."""
+        if not self.how:
+            return f"is gone, so its item {verb} into the trash"
+        limit = ", where the team's members can still open it" if self.in_circle else ""
+        return f"was {self.how}, so its earlier item {verb} into the trash{limit}"
 
 
 @dataclass(frozen=True, slots=True)

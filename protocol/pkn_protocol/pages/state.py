@@ -55,6 +55,8 @@ class TrashSetting(NamedTuple):
     """Whether the item is there only as a part of another one, as an attachment is."""
     is_fileless: bool = False
     """Whether the item is there because its file is gone."""
+    is_barred: bool = False
+    """Whether that file was marked, ignored or emptied, rather than deleted."""
 
 
 class TextMerge(NamedTuple):

@@ -46,6 +46,8 @@ class Placement:
     """Whether the item is there because its file is gone. It returns with the file, and never expires."""
     renamed: str | None = None
     """The path that `folder` has got, with all its items."""
+    is_barred: bool = False
+    """With `is_fileless`: its file was marked, ignored or emptied, so another copy does not restore it."""
 
 
 def read_placement(record: Record) -> Placement:
@@ -66,6 +68,7 @@ def read_placement(record: Record) -> Placement:
         record.extra.get("along") is True,
         record.extra.get("fileless") is True,
         fields.added("renamed", read_path, limits.PATH_BYTES),
+        record.extra.get("barred") is True,
     )
 
 
@@ -92,5 +95,6 @@ def placement_fields(placement: Placement) -> dict[str, Value]:
         "restorable": placement.is_restorable or None,
         "along": placement.is_along or None,
         "fileless": placement.is_fileless or None,
+        "barred": placement.is_barred or None,
     }
     return {name: value for name, value in fields.items() if value is not None}

@@ -28,15 +28,34 @@ def test_a_followed_folder_names_what_is_covered_now(tmp_path):
         old.pkn("follow", str(write(tmp_path / "notes", files)), "--rest", "0", "--yes")
     with running(new):
         wait_for("the private drawing", lambda: "private" in str(new.pkn("list", "--mine")["items"]))
-        assert "were shared earlier" in str(new.pkn("status"))
+        wait_for("the question", lambda: "ignored in" in str(new.pkn("status")))
         report = " ".join(new.run("follow").stderr.split())
-        assert re.search(r"plan.excalidraw.md is now for you alone[^:]+: pkn retract \w+", report)
         assert re.search(r"links.json: it is still for .+? `pkn move \w+ --to private`", report)
-        [item] = re.findall(r"monday.md is left out now[^:]+: pkn move (\w+) --to private", report)
-        assert "were shared earlier" not in str(new.pkn("status"))
-        new.pkn("move", item, "--to", "private", "--yes")
-        assert {hit["audience"] for hit in new.query("insufferable")} == {"private"}
+        assert "monday.md was ignored, but its readers still have its earlier item" in report
+        new.pkn("follow", str(tmp_path / "notes"), "--prune")
+        assert not new.query("insufferable")
+        assert {hit["audience"] for hit in new.query("resign")} == {"private"}
         assert len(new.pkn("history", "Kale")["versions"]) == 1
+
+
+def test_items_that_the_last_release_left_shared_wait_for_an_answer(tmp_path):
+    old, new = ReleasedNode("Ann", tmp_path, "0.15.0"), Node("Ann", tmp_path)
+    files = {f"{name}.md": f"# {name}\n\nAll about {name}.\n" for name in ("Mark", "Rule", "Empty", "Kale")}
+    notes = write(tmp_path / "notes", files)
+    with running(old):
+        old.pkn("follow", str(notes), "--to", "trusted", "--rest", "0", "--yes")
+        write(notes, {"Empty.md": "", ".pknignore": "Rule.md"})
+        write(notes, {"Mark.md": f"---\nprivate: true\n---\n{files['Mark.md']}"})
+        wait_for("the private note", lambda: old.pkn("list", "--to", "private")["items"])
+
+    def list_shared():
+        return {item["title"] for item in new.pkn("list", "--to", "trusted")["items"]}
+
+    with running(new):
+        wait_for("the question", lambda: len(new.pkn("follow")["folders"][0]["gone"]) == 3)
+        assert len(list_shared()) == 4
+        new.pkn("follow", str(notes), "--prune")
+        assert list_shared() == {"Kale"}
 
 
 def test_notes_that_a_guess_kept_private_stay_private(tmp_path):
@@ -81,7 +100,7 @@ def test_an_import_corrects_or_names_earlier_bookmarks(tmp_path):
         assert "pkn move" not in new.run("import", *paths).stderr
 
 
-def test_an_import_names_drawings_and_lists_once(tmp_path):
+def test_an_import_asks_about_drawings_and_names_lists_once(tmp_path):
     old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), InsideNode("Ann", tmp_path)
     files = {
         ".pknignore": "journal/",
@@ -99,12 +118,12 @@ def test_an_import_names_drawings_and_lists_once(tmp_path):
 
         def named(*options):
             report = " ".join(new.run("import", str(notes), *options).stderr.split())
-            return set(re.findall(r"([\w.]+)(?: is now for you alone|: it is still for)", report))
+            return set(re.findall(r"([\w.]+)(?: was limited to fewer readers|: it is still for)", report))
 
         assert named("--dry-run") == named() == {"plan.excalidraw.md", "knee.svg", "links.json"}
-        assert named() == set()
+        assert named("--prune", "--yes") == {"plan.excalidraw.md", "knee.svg"}
         write(notes, {"kale.md": f"{KALE}\n#private"})
-        assert named() == named() == {"kale.md"}
+        assert named() == {"kale.md"}
 
 
 def test_a_deleted_bookmark_with_a_garbled_address_stays_deleted(tmp_path):

@@ -61,15 +61,9 @@ def test_another_audience_says_what_stays(ann: InsideNode, notes: Path) -> None:
     (notes / "pear.md").write_text("---\naudience: private\n---\n# Pear\n\nA fruit.\n")
     planned = _import(ann, notes, "--dry-run")
     done = _import(ann, notes)
-    assert planned["left"] == done["left"]
-    [left] = done["left"]
-    assert (left["id"], left["audience"], left["now"]) == (old["Pear"], "public", "private")
-    assert left["path"] == str(notes / "pear.md")
+    assert planned["trashed"] == done["trashed"] and planned["left"] == done["left"] == []
+    assert [(file["id"], file["path"]) for file in done["trashed"]] == [(old["Pear"], str(notes / "pear.md"))]
     assert _titles(ann, "private") == ["Pear"]
-    assert "Pear" in _titles(ann, "public")
-    # It is told until it is done.
-    assert _import(ann, notes)["left"] == [left]
-    ann.pkn("retract", left["id"], "--yes")
     assert _titles(ann, "public") == ["Apple", "Quince"]
     assert _import(ann, notes, "--to", "public")["unchanged"] == 3
     moved = _import(ann, notes, "--to", "trusted")

@@ -101,7 +101,7 @@ def test_an_xml_export_shares_what_its_readers_saw(
     # A page that was restricted since goes to no reader in its new version.
     xml = str(made.WORKSHOP["entities.xml"]).replace("[Edit]", "[View]").replace("reads it", "qqsecret")
     done = _bring(ann, _zip(tmp_path / "new.zip", {**made.WORKSHOP, "entities.xml": xml}), circle)
-    assert [(Path(one["path"]).name, one["now"]) for one in done["left"]] == [("Saw.md", "private")]
+    assert [Path(one["path"]).name for one in (*done["trashed"], *done["gone"])] == ["Saw.md"]
     assert "qqsecret" not in str(_items(ben, circle))
 
 

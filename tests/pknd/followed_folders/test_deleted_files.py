@@ -182,7 +182,6 @@ async def test_a_page_that_a_colleague_has_written_on_waits(tmp_path: Path) -> N
 async def test_files_that_are_out_of_reach_are_not_gone(tmp_path: Path) -> None:
     async with following(tmp_path, {f"{name}.md": note(name) for name in ("Oak", "Ash", "Elm")}) as garden:
         notes = garden.folder
-        write(notes, {".pknignore": "Oak.md\n"})
         (notes / "Ash.md").rename(notes / ".Ash.md.icloud")
         assert set(await readers(garden)) == {"Oak", "Ash", "Elm"}
 

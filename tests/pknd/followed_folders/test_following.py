@@ -111,10 +111,9 @@ async def test_secrets_and_files_in_doubt_stay_narrow(tmp_path: Path) -> None:
         )
         await garden.rests()
         items = await garden.items()
-        assert {one for one in items if not one.startswith("Last")} == {"Own", "Leek", "Open"}
+        assert {one for one in items if not one.startswith("Last")} == {"Own", "Open"}
         assert (items["Own"].audience, items["Open"].audience) == ("private", "public")
         assert await garden.versions("Own") == 2
-        assert await garden.versions("Leek") == 1
         state = await garden.state()
         assert {Path(one.path).name for one in state.notes} == {"own.md", "leek.md"}
         assert {Path(one.path).name for one in state.ignored if one.note != "hidden"} == {
@@ -269,9 +268,9 @@ async def test_a_large_folder_is_not_scanned_for_a_new_note(tmp_path, monkeypatc
         looked_at = set[str]()
         is_known = FolderScan.is_known
 
-        def watched_is_known(scan, entry, rules):
+        def watched_is_known(scan, entry):
             looked_at.add(entry.name)
-            return is_known(scan, entry, rules)
+            return is_known(scan, entry)
 
         monkeypatch.setattr(FolderScan, "is_known", watched_is_known)
         write(garden.folder, {"beds/pea.md": "# Pod\n"})

@@ -42,11 +42,20 @@ class Notes:
         self.random = random.Random(seed)
         self.log: list[str] = []
         self.deleted: dict[str, bytes] = {}
+        self.barred: set[str] = set()
+        """The marked and ignored notes. They change no more, since only a yes would bring them back."""
         for name in (*self.random.sample(NOTES, 6), *self.random.sample(PICTURES, 2)):
             write(folder, {name: self.make_content(name)})
 
     def names(self) -> list[str]:
-        return [name for name in (*NOTES, *PICTURES) if (self.folder / name).exists()]
+        paths = {name: self.folder / name for name in (*NOTES, *PICTURES) if name not in self.barred}
+        return [name for name, path in paths.items() if path.exists() and path.stat().st_size]
+
+    def has_twin(self, name: str) -> bool:
+        """Tell whether a note has a copy, which its mark or rule would hold back too."""
+        others = [(self.folder / other).read_bytes() for other in self.names() if other != name]
+        title = (self.folder / name).read_bytes().partition(b"\n")[0]
+        return any(content.startswith(title) for content in (*others, *self.deleted.values()))
 
     def make_link(self, name: str) -> str:
         target = Path(self.random.choice(NOTES + PICTURES))
@@ -65,13 +74,15 @@ class Notes:
     def act(self) -> None:
         name = self.random.choice(self.names())
         other = self.random.choice(
-            [other for other in (NOTES if name in NOTES else PICTURES) if other != name]
+            [other for other in (NOTES if name in NOTES else PICTURES) if other not in (name, *self.barred)]
         )
         path, other_path = self.folder / name, self.folder / other
         content = path.read_bytes()
         edited = content + (f"\nMore at {self.make_link(name)}\n".encode() if name in NOTES else b"x")
         kinds = ["edit", "write", "copy", "undelete", "swap"]
-        kinds += ["delete", "rename", "rename and edit"] * (len(self.names()) > 5)
+        kinds += ["delete", "empty", "rename", "rename and edit"] * (len(self.names()) > 5)
+        if name in NOTES and len(self.barred) < 3 and not self.has_twin(name):
+            kinds += ["mark", "ignore"]
         kind = self.random.choice(kinds)
         self.log.append(f"{kind}: {name}, {other}")
         if kind == "edit":
@@ -83,6 +94,17 @@ class Notes:
         elif kind == "delete":
             self.deleted[name] = content
             path.unlink()
+        elif kind == "empty":
+            self.deleted[name] = content
+            path.write_bytes(b"")
+        elif kind in ("mark", "ignore"):
+            self.barred.add(name)
+            self.deleted.pop(name, None)
+            if kind == "mark":
+                write(self.folder, {name: b"---\nprivate: true\n---\n" + content})
+            else:
+                with (self.folder / ".pknignore").open("a") as rules:
+                    rules.write(f"/{name}\n")
         elif kind.startswith("rename"):
             other_path.parent.mkdir(exist_ok=True)
             path.replace(other_path)
@@ -100,7 +122,8 @@ async def describe(home: Inside) -> dict[str, tuple[object, dict[str, str]]]:
     assert len(set(places.values())) == len(places), sorted(places.values())
     return {
         places[item.item]: (
-            (item.title, item.text, item.size, item.audience),
+            # A picture that has once been private stays so, whichever notes show it later.
+            (item.title, item.text, item.size, item.text and item.audience),
             {href: places[target] for href, target in item.targets.items() if target in places},
         )
         for item in details
@@ -169,6 +192,9 @@ async def test_a_followed_folder_is_what_a_fresh_import_gives(
                     notes.act()
             await garden.rests()
     async with desk.running(), laptop.running(), fresh.running():
+        for path in notes.folder.rglob("*.*"):
+            if not path.stat().st_size:
+                path.unlink()  # A first import would publish it.
         await imported(fresh, notes.folder, audience=audience, **options)
         await meet(desk, laptop)
         await garden.rests()

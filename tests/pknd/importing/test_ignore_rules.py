@@ -8,8 +8,7 @@ import pytest
 from pkn_protocol.control.folders import FollowRequest
 from pknd.formats.capture.files.folder import walk
 from tests.support.folders import KALE, imported, write
-from tests.support.inside import Inside
-from tests.support.settling import settle
+from tests.support.inside import Inside, until_so
 
 pytestmark = pytest.mark.usefixtures("imports_for_friends")
 
@@ -73,21 +72,17 @@ async def test_titles_and_a_sites_exclusions_match_in_either_form(tmp_path: Path
 
 
 @pytest.mark.slow
-async def test_a_shared_file_that_the_rules_now_cover_is_told_once(tmp_path: Path) -> None:
-    folder = write(tmp_path / "notes", {"Pay/a.md": "A", "B.md": "B", "c.md": "C", "kale.md": KALE})
+async def test_files_that_were_ignored_before_their_folder_was_followed_wait(tmp_path: Path) -> None:
+    folder = write(tmp_path / "notes", {"Pay/a.md": "A", "B.md": "B", "kale.md": KALE})
     async with (ann := Inside("Ann", tmp_path)).running() as daemon:
+        folders = daemon.import_export.folders
+
+        async def list_asked() -> list[str]:
+            [state] = (await folders.list_folders()).folders
+            return [Path(file.path).name for file in state.gone]
+
         await imported(ann, folder)
-        write(folder, {".gitignore": "pay/\nc.md"})
-        for dry_run, told in ((True, ["a.md"]), (False, ["a.md"]), (False, [])):
-            summary = await imported(ann, folder, dry_run=dry_run)
-            assert [Path(left["path"]).name for left in summary["left"]] == told
-        async for _ in daemon.import_export.folders.follow(FollowRequest(str(folder))):
+        write(folder, {".gitignore": "pay/", ".pknignore": "b.md"})
+        async for _ in folders.follow(FollowRequest(str(folder), rest_s=0)):
             pass
-    write(folder, {".pknignore": "b.md"})
-    for told in (["B.md"], []):
-        async with ann.running() as daemon:
-            await settle()
-            assert len(await daemon.import_export.folders.list_alerts()) == len(told)
-            [state] = (await daemon.import_export.folders.list_folders()).folders
-            assert [Path(left.path).name for left in state.left] == told
-            assert not await daemon.import_export.folders.list_alerts()
+        await until_so("the question", list_asked, ["B.md", "a.md"])

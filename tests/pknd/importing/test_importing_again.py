@@ -38,8 +38,7 @@ async def test_a_home_of_the_released_program_is_mended_and_not_doubled(tmp_path
         assert done["failed"] == []
         after = await items(anna)
         assert {one.audience for one in after["Draft on slugs"]} == {"private", "trusted"}
-        [left] = [one for one in done["left"] if one["id"] == draft.item]
-        assert (left["audience"], left["now"]) == ("trusted", "private")
+        assert draft.item in [one["id"] for one in done["gone"]]
         assert sum(map(len, after.values())) == sum(map(len, before.values())) + 1
         again = await imported(anna, tmp_path / "notes")
         assert (again["imported"], again["linked"]) == (0, 0)
@@ -88,11 +87,11 @@ async def test_what_only_narrower_notes_show_is_as_narrow_as_they_are(tmp_path: 
         # Without a word, what is known now wins over what the items were.
         write(notes, {"open.md": "---\naudience: private\n---\n# Open\n\n![[both.png]] ![](img/leek.png)\n"})
         again = await imported(ann, notes)
-        assert {Path(one["path"]).name: one["now"] for one in again["left"]} == {
-            "open.md": "private",
-            "both.png": "private",
-            "leek.png": "private",
-        }
+        assert [Path(one["path"]).name for one in again["trashed"]] == ["open.md"] and not again["left"]
+        found = await items(ann)
+        assert [item.audience for title in ("Open", "both.png", "leek.png") for item in found[title]] == [
+            "private"
+        ] * 3
         assert (await imported(ann, notes))["imported"] == 0
 
 

@@ -163,6 +163,34 @@ async def test_a_file_keeps_its_item_and_readers(tmp_path, enter):
             assert await describe_all() == expected
 
 
+@pytest.mark.parametrize(
+    ("enter", "withdrawn"),
+    [
+        (import_each, {"marked"}),
+        (import_folder, {"marked"}),
+        (import_zip, {"marked"}),
+        (follow, {"marked", "ignored", "emptied"}),
+    ],
+)
+async def test_a_file_that_no_longer_allows_its_readers_loses_them(tmp_path, enter, withdrawn):
+    LoopClock.is_shared = True
+    ann = Inside("Ann", tmp_path)
+    titles = {"marked", "ignored", "emptied", *(f"unchanged {number}" for number in range(8))}
+    folder = write(tmp_path / "notes", {f"{title}.md": note(title) for title in titles})
+    async with ann.running():
+
+        async def list_lost():
+            found = await items(ann)
+            return titles - {
+                title for title in found if any(item.audience != "private" for item in found[title])
+            }
+
+        await enter(ann, folder, "trusted")
+        write(folder, {"marked.md": f"---\nprivate: true\n---\n{note('marked')}", "emptied.md": ""})
+        await enter(ann, write(folder, {".pknignore": "ignored.md"}), None)
+        await until_so("the items to go", list_lost, withdrawn)
+
+
 async def test_what_she_gave_in_pkn_outlasts_every_save(tmp_path):
     ann = Inside("Ann", tmp_path)
     text = "---\ntitle: Long title\ntags: [design, old]\n---\n\nA way to model software.\n"

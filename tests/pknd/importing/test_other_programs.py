@@ -140,7 +140,9 @@ async def test_a_note_that_loses_its_mark_becomes_private(anna, tmp_path, settin
     await imported(anna, graph, audience="trusted")
     summary = await imported(anna, write(graph, {"content/kale.md": f"{KALE}Doubts."}), audience="trusted")
     assert summary["by_audience"] == {"private": 1}
-    assert [(item["audience"], item["too_wide"]) for item in summary["left"]] == [("trusted", True)]
+    assert len(summary["trashed"]) == 1 and [item.audience for item in (await items(anna))["Kale"]] == [
+        "private"
+    ]
 
 
 @pytest.mark.slow
@@ -149,7 +151,7 @@ async def test_a_followed_note_that_loses_only_its_mark_becomes_private(tmp_path
     async with following(tmp_path, files) as garden:
         write(garden.folder, {"content/kale.md": KALE})
         await garden.rests()
-        assert [(item.now, item.too_wide) for item in (await garden.state()).left] == [("private", True)]
+        assert [item.audience for item in (await items(garden.one))["Kale"]] == ["private"]
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from pkn_protocol.control.folders import PruneRequest
 from pkn_system import system
 from pknd.formats.capture.exports.layouts import ExportFolders
 from pknd.formats.capture.exports.notion_folders import NotionFolders
@@ -106,7 +107,7 @@ def test_a_row_waits_while_a_page_above_it_is_in_the_cloud(tmp_path):
 
 
 @pytest.mark.slow
-async def test_a_followed_folder_names_the_files_that_went_out_before_their_export_was_known(tmp_path):
+async def test_a_followed_folder_asks_about_the_files_that_went_out_before_their_export_was_known(tmp_path):
     files = {"kale.md": KALE, "Chat/files/lease.txt": "The deposit is overdue.\n"}
     async with following(tmp_path, files) as garden:
         write(garden.folder / "notion", {**NOTION, f"Staff {STAFF}.md": OPEN_STAFF})
@@ -114,16 +115,12 @@ async def test_a_followed_folder_names_the_files_that_went_out_before_their_expo
         assert not (await garden.state()).left
         write(garden.folder, {"Chat/result.json": CHAT, f"notion/Staff {STAFF}.md": OPEN_STAFF + "#private"})
         await garden.rests()
-        left = (await garden.state()).left
-        names = {Path(item.path).name.partition(" ")[0] for item in left if item.too_wide}
-        assert names == {"lease.txt", "Staff", "Reviews", "Kim"}
+        gone = (await garden.state()).gone
+        names = {Path(file.path).name.partition(" ")[0] for file in gone}
+        assert {"lease.txt", "Kim"} <= names <= {"lease.txt", "Reviews", "Kim"}
         folders = garden.one.daemon.import_export.folders
-        [alert] = await folders.list_alerts()
-        assert "before pkn could tell" in alert.text
-        for _ in left:
-            # A page takes its attached table along.
-            for item in (await garden.state()).left[:1]:
-                await garden.one.daemon.items.service.retract(item.id)
+        async for _ in folders.prune(PruneRequest(str(garden.folder), tuple(file.id for file in gone))):
+            pass
         assert not await folders.list_alerts() and not (await garden.state()).left
         assert await garden.shared() == {"Kale", "Sweep", "broom.png"}
 

@@ -93,14 +93,12 @@ async def test_links_follow_names_that_come_move_and_go(garden: Garden) -> None:
         assert "kale" in await garden.read_after({})
 
 
-async def test_an_unchanged_picture_follows_its_note_whose_warning_stands(garden: Garden) -> None:
+async def test_an_unchanged_picture_follows_its_note(garden: Garden) -> None:
     async with garden.ann.running():
         await garden.read_after({})
         await garden.read_after({"pea.md": f"---\naudience: private\n---\n{NOTES['pea.md']!s}"})
         assert garden.summary["by_audience"] == {"private": 2}
-        for _ in range(3):
-            await garden.read_after({})
-            assert any(item["path"].endswith("pea.md") for item in garden.summary["left"])
+        assert [Path(item["path"]).name for item in garden.summary["trashed"]] == ["pea.md"]
 
 
 async def test_what_else_has_files_read(garden: Garden, monkeypatch: pytest.MonkeyPatch) -> None:

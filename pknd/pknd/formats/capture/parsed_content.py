@@ -6,6 +6,7 @@ from pathlib import Path
 from sys import getsizeof
 
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.mails import Sender
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -140,6 +141,12 @@ class ParsedContent:
     def stays_private(self) -> bool:
         """Whether the text is private even after a circle or person that it names has been found."""
         return self.audience == PRIVATE and self.circle is None
+
+    @property
+    def is_private_in_doubt(self) -> bool:
+        """Whether only a guess or an unreadable field makes the text private."""
+        is_unreadable = NoticeCode.UNKNOWN_AUDIENCE.matches(self.audience_reason)
+        return is_unreadable or self.guess is not None or self.circle is not None
 
     @property
     def syntax(self) -> str | None:

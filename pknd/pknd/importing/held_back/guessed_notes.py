@@ -125,7 +125,7 @@ def list_questions(
 
 
 def narrowing_notes(job: ImportJob, scan: ImportScan, plans: Mapping[int, FilePlan]) -> Iterator[FileNote]:
-    """Yield notices on the notes that a guess keeps private, and on shared ones that have lost readers."""
+    """Yield notices on the notes that a guess keeps private, or whose changes an unreadable field does."""
     people = job.people
     is_script = job.request.unshown is None  # Any other user has been asked.
     for number, plan in plans.items():
@@ -141,7 +141,7 @@ def narrowing_notes(job: ImportJob, scan: ImportScan, plans: Mapping[int, FilePl
                 facts = {"item": cid_text(item), "audience": audience_label(people, guess.audience)}
                 step = NextStep(Step.SHARE_AS_PROSE, facts)
             yield FileNote(format_path(path), Notice(text, step, NoticeCode.NARROWED))
-        elif has_lost_readers and scan.keeps_audience and scanned.rules.reason and not scanned.is_attachment:
+        elif has_lost_readers and scan.keeps_audience and scanned.is_private_in_doubt:
             readers = describe_audience(people, plan.audience)
             text = (
                 f"it is now for {readers}, because {scanned.rules.reason}; its readers keep the last version"

@@ -279,6 +279,8 @@ class ConvertedExports:
                 *self._rewrite_paths(step.notes),
             ),
             left=self._rewrite_paths(step.left),
+            gone=self._rewrite_paths(step.gone),
+            trashed=self._rewrite_paths(step.trashed),
             withheld=tuple(map(self.display_path, step.withheld)),
             doubled=self._rewrite_paths(step.doubled),
             continued=self._rewrite_paths(step.continued),

@@ -1,12 +1,12 @@
 """The old items that remain when a file's audience changes, and the file becomes a new item.
 
 If no reader loses access, the old item is closed with a redirect to the new item. If the old item has readers
-that the file no longer allows, each import reports the item until the user retracts it. `newly_private` has
-the exceptions.
+that the new one lacks, each import reports the item until the user retracts it. If a mark in the file has
+taken those readers, `barred_items` trashes the item instead.
 """
 
 import sqlite3
-from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -16,6 +16,7 @@ from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.batches import BATCH_FILES
+from pknd.importing.held_back.newly_private import mark_newly_private
 from pknd.items.editing.copies import draft_moved_notice, require_item_body
 from pknd.items.publishing.attachments import is_note_name
 from pknd.items.publishing.mails import is_stored_mail
@@ -33,7 +34,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.audience_changes import has_head
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.settings import IGNORED_ITEM, NAMED_ONCE
+from pknd.storage.store.settings import IGNORED_ITEM
 from pknd.storage.store.sources.canonical_paths import canonical_path
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.source_files import imported_items_linking_to, source_at, sources_below
@@ -127,16 +128,27 @@ def with_overshared_items(
         for left_item in _find_overshared_former_items(db, canonical_path(Path(root)), people):
             left_items.setdefault(left_item.id, describe_left_item(left_item, people))
     secret_file_paths = (Path(file.path) for file in summary.ignored if file.secret)
-    for shared_item in find_still_shared(db, secret_file_paths, people):
+    for shared_item in _find_still_shared(db, secret_file_paths, people):
         left_items.setdefault(shared_item.id, shared_item)
     # Retracting such a copy would take a picture from its note. More readers are still asked about.
     in_use = {item.id for item in left_items.values() if _serves_other_readers(db, item)}
+    pruned = {file.id for file in (*summary.trashed, *summary.gone)}
+    settled = in_use | {item.id for item in left_items.values() if _is_pruned(db, item, pruned)}
     left = (
-        replace(item, too_wide=False) if item.id in in_use else item
+        replace(item, too_wide=False) if item.id in settled else item
         for item in left_items.values()
-        if item.id not in in_use or (summary.dry_run and item.widened)
+        if item.id not in settled or (summary.dry_run and item.widened)
     )
     return replace(summary, left=tuple(left))
+
+
+def _is_pruned(db: sqlite3.Connection, left_item: LeftItem, pruned: Container[str]) -> bool:
+    """Tell whether an earlier item is among the `pruned` ones, or is a picture that goes with such a note."""
+    item = parse_cid(left_item.id)
+    if left_item.id in pruned or state_of(db, item).is_in_own_trash:
+        return True
+    notes = () if is_note_name(left_item.path) else imported_items_linking_to(db, item)
+    return any(cid_text(note) in pruned for note, _ in notes)
 
 
 def _serves_other_readers(db: sqlite3.Connection, left_item: LeftItem) -> bool:
@@ -155,49 +167,18 @@ async def report_overshared_items(
 ) -> ImportSummary:
     """Add to a summary the items that have more readers than their files now allow.
 
-    Besides those of `with_overshared_items`, these are the shared items whose files are newly ignored. An
-    item of a newly ignored file is reported only once.
+    Besides those of `with_overshared_items`, these are the exports that an earlier release has shared whole,
+    as ordinary files. Such an item is reported only once.
     """
-    paths = [Path(file.path) for file in summary.ignored if file.corrected]
-    # An earlier release may have shared such an export whole, as an ordinary file.
     export_paths = [Path(export.path) for export in summary.exports]
-    paths += await store.read(lambda db: [path for path in export_paths if source_at(db, path)])
+    paths = await store.read(lambda db: [path for path in export_paths if source_at(db, path)])
     unreported_items = await store.read(
-        partial(find_still_shared, paths=paths, people=people, only_unreported=True)
-    )
-    summary = replace(summary, left=(*summary.left, *unreported_items))
-    summary = await store.read(partial(with_overshared_items, summary=summary, roots=roots, people=people))
-    left_items = await store.read(lambda db: [left for left in summary.left if not _was_named(db, left)])
-    unreported_items += await store.read(
-        lambda db: [left for left in left_items if NAMED_ONCE.of(left.id).exists(db)]
+        partial(_find_still_shared, paths=paths, people=people, only_unreported=True)
     )
     if unreported_items and not summary.dry_run:
-        await store.write(partial(mark_reported, items=unreported_items))
-    return replace(summary, left=tuple(left_items))
-
-
-def _was_named(db: sqlite3.Connection, left_item: LeftItem) -> bool:
-    """Tell whether an item is to be reported only once, and has been."""
-    return NAMED_ONCE.of(left_item.id).exists(db) and IGNORED_ITEM.of(left_item.id).exists(db)
-
-
-def find_unreported_attachments(db: sqlite3.Connection, root: Path, people: PeopleView) -> list[LeftItem]:
-    """List the old items below `root` whose files have lost readers although their own text says nothing.
-
-    Such files are pictures, documents and drawings. Items that the user knows of are omitted.
-    """
-    return [
-        describe_left_item(left_item, people)
-        for left_item in _find_overshared_former_items(db, root, people)
-        if not (is_note_name(left_item.path) or IGNORED_ITEM.of(left_item.id).exists(db))
-        and not _serves_other_readers(db, left_item)
-    ]
-
-
-def mark_reported(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
-    """Record that the user was told that these items are still shared, although their files are ignored."""
-    for left_item in items:
-        IGNORED_ITEM.of(left_item.id).put(db, b"")
+        await store.write(partial(mark_newly_private, named_items=[item.id for item in unreported_items]))
+    summary = replace(summary, left=(*summary.left, *unreported_items))
+    return await store.read(partial(with_overshared_items, summary=summary, roots=roots, people=people))
 
 
 def _find_overshared_former_items(
@@ -225,7 +206,7 @@ def _is_overshared(
     )
 
 
-def find_still_shared(
+def _find_still_shared(
     db: sqlite3.Connection, paths: Iterable[Path], people: PeopleView, *, only_unreported: bool = False
 ) -> list[LeftItem]:
     """List the items that are still shared, although imports now leave out their files in `paths`."""

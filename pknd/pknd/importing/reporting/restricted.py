@@ -111,6 +111,9 @@ def _suggest_sharing_action(scan: ImportScan, number: int, audience: str, people
     """
     scanned = scan.files[number]
     label = audience_label(people, audience)
-    if scanned.links and scanned.source is not None and scan.verdict(number).audience == scanned.old_audience:
-        return NextStep(Step.SHARE_ITEM, {"item": cid_text(scanned.source.item), "audience": label})
+    item = scanned.source and scanned.source.item
+    # An import brings back the item that a mark took, with its pictures.
+    has_pictures = scanned.links and item not in scan.marked_items
+    if item and has_pictures and scan.verdict(number).audience == scanned.old_audience:
+        return NextStep(Step.SHARE_ITEM, {"item": cid_text(item), "audience": label})
     return NextStep(Step.IMPORT_FOR, {"file": format_path(scanned.file.path), "audience": label})

@@ -29,13 +29,11 @@ from pknd.importing.held_back.held_back_rows import (
 )
 from pknd.importing.held_back.item_limits import find_limits, remember_limit
 from pknd.importing.held_back.newly_private import (
-    find_earlier_drawings,
     mark_newly_private,
 )
 from pknd.importing.job import ImportJob
 from pknd.importing.matching.missing_files import find_new_mounts
 from pknd.importing.reporting.left_behind import (
-    describe_old_items,
     publish_redirects,
 )
 from pknd.importing.round_trip.team_wikis import restore_wikis
@@ -242,10 +240,8 @@ async def _arrange_tree(
 async def _mark_named_once(
     job: ImportJob, read: ReadFiles, plan: ImportPlan, published: Mapping[int, FilePlan]
 ) -> None:
-    left_items = describe_old_items(published)
-    drawings = await asyncio.to_thread(find_earlier_drawings, read.scan, left_items, read.left_out)
-    if plan.named_items or drawings:
-        await job.env.store.write(lambda db: mark_newly_private(db, plan.named_items, drawings))
+    if plan.named_items:
+        await job.env.store.write(partial(mark_newly_private, named_items=plan.named_items))
     known_paths = [
         plan.decisions[number].path
         for number, file in plan.unshown.items()

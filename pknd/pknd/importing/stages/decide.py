@@ -13,6 +13,7 @@ from pkn_protocol.control.work import (
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
+from pknd.importing.held_back.barred_items import UnmarkedFile, find_unmarked
 from pknd.importing.held_back.doubted_files import check_doubted_files
 from pknd.importing.held_back.guessed_notes import list_questions
 from pknd.importing.held_back.newly_private import find_unnamed_items
@@ -87,6 +88,8 @@ class ImportPlan:
     """Unchanged files whose published versions may lack a link."""
     returning: Sequence[FilePlan]
     """The files whose items have to leave the trash before anything is written."""
+    unmarked: Sequence[UnmarkedFile]
+    """The files that are first to get back the items that a mark has parted them from."""
     doubted: Sequence[SourceFile]
     """Files that look new, but that the user may have retracted or kept private before."""
     continued: Mapping[int, FileNote]
@@ -188,6 +191,7 @@ class _Planner:
             folder_plan,
             to_relink,
             [plan for plan in to_write.values() if returns_from_trash(self._db, plan.source)],
+            find_unmarked(db, scan, to_write.values()),
             doubted,
             continued,
             unconfirmed,

@@ -7,6 +7,7 @@ import os
 import sqlite3
 from collections.abc import Container, Sequence
 from collections.abc import Set as AbstractSet
+from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.work import FailedFile, FileNote
@@ -14,6 +15,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_selection import SelectedFiles
+from pknd.importing.held_back.barred_items import find_ignored
 from pknd.importing.held_back.held_back_check import HeldBackCheck
 from pknd.importing.job import ImportJob
 from pknd.importing.matching.missing_files import find_freed_names, find_missing_paths
@@ -22,7 +24,7 @@ from pknd.importing.matching.renamed_choices import carry_over_choices
 from pknd.importing.pruning import returns_from_trash
 from pknd.importing.scan import ImportScan
 from pknd.importing.stages.read import ReadFiles
-from pknd.storage.store.sources.source_files import Source, source_at
+from pknd.storage.store.sources.source_files import GoneCause, Source, source_at
 
 _EMPTY_FOLDER_NOTICE = (
     "no files are there, and {} were published from it before; they stay in pkn, because the volume of the"
@@ -38,6 +40,8 @@ class MatchedFiles:
     """The files that do not keep the item of their path, or get one that another path had."""
     missing: Sequence[Source]
     """The files that count as gone from now on."""
+    ignored: Sequence[Source]
+    """The ignored files that do not, since the import is not told to prune."""
     claimed_items: AbstractSet[Cid]
     """The items that have found a file, even if that is not imported now."""
     may_be_incomplete: bool
@@ -61,7 +65,10 @@ def _match_files(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> Mat
     missing_paths, vacated_bans = _find_missing(db, job, read)
     missing = [source for path in sorted(missing_paths) if (source := source_at(db, path))]
     renamed, former_paths = match_moved_folders(db, scan, skips_retracted=read.scanner.skips_retracted)
-    matcher.match_together(db, missing, renamed, _list_later_paths(job, read), read.scanner.reread)
+    emptied = _find_emptied(db, job, read)
+    matcher.match_together(
+        db, [*missing, *emptied], renamed, _list_later_paths(job, read), read.scanner.reread
+    )
     later_moves = {path: source.path for path, source in matcher.later_matches.items() if source.path != path}
     if carry_over_choices(db, scan, later_moves):
         read.scanner.apply_new_choices(db)
@@ -74,9 +81,12 @@ def _match_files(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> Mat
     if job.has_restored:
         _skip_unrestored(db, scan)
     has_rested = selection is None or selection.missing is None or selection.have_missing_rested
+    ignored = _find_ignored(db, job, read)
+    gone = [*missing, *(ignored if job.request.prune else ())] if has_rested else []
     return MatchedFiles(
         matcher.assigned,
-        [source for source in missing if has_rested and source.item not in claimed_items],
+        [source for source in (*gone, *emptied) if source.item not in claimed_items],
+        () if job.request.prune or scan.keeps_audience else ignored,
         claimed_items,
         matcher.has_unreadable_files,
         vacated_bans,
@@ -101,6 +111,19 @@ def _find_missing(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> tu
         elif paths:
             read.scan.notes.append(FileNote(format_path(root), _EMPTY_FOLDER_NOTICE.format(len(paths))))
     return missing, vacated_bans
+
+
+def _find_emptied(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> list[Source]:
+    # A file is empty for a moment while an editor saves it.
+    postponed = job.selection.postponed_paths() if job.selection and read.emptied else ()
+    sources = (source_at(db, path) for path in read.emptied if str(path) not in postponed)
+    return [replace(source, cause=GoneCause.EMPTIED) for source in sources if source]
+
+
+def _find_ignored(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> list[Source]:
+    if job.selection is not None and job.selection.keeps_audience:
+        return [source for source in job.selection.newly_ignored if source_at(db, source.path) == source]
+    return [source for source, _ in find_ignored(db, read.left_out)]
 
 
 def _list_later_paths(job: ImportJob, read: ReadFiles) -> list[Path]:

@@ -23,11 +23,13 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.importing.file_scanner import FileScanner
 from pknd.importing.file_selection import walk_request
+from pknd.importing.held_back.barred_items import is_emptied
 from pknd.importing.job import ImportJob
 from pknd.importing.scan import ImportScan, ScannedFile, begin_scan
 from pknd.importing.unread_files import UnreadFiles
 from pknd.items.publishing.drafts import analysis_input_of
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.sources.source_files import has_sources
 
 _FILES_PER_READ = 64
 _FILES_OF_FIRST_READ = 24
@@ -53,6 +55,8 @@ class ReadFiles:
     unread: UnreadFiles
     left_out: Sequence[FoundFile]
     """All that is left out, including what the scan of a followed folder has left out."""
+    emptied: Sequence[Path]
+    """The files that count as deleted, and so were not read."""
 
 
 def find_files(job: ImportJob) -> FoundFiles:
@@ -101,6 +105,10 @@ async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progre
     left_out = [*found.left_out, *(job.selection.left_out if job.selection else ())]
     unread = await job.read_store(lambda db: UnreadFiles(db, job, scan, paths))
     pending_paths = [path for path in paths if path not in scan.unread]
+    emptied = await job.read_store(
+        lambda db: {path for path in pending_paths if is_emptied(db, path)} if has_sources(db) else set()
+    )
+    pending_paths = [path for path in pending_paths if path not in emptied]
     read_count = 0
     while pending_paths := pending_paths or await job.read_store(
         lambda db: unread.take_dependents(db, left_out)
@@ -116,7 +124,7 @@ async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progre
         yield Progress(read_count, None, format_path(chunk[-1]))
     if scan.keeps_audience:
         await job.read_store(partial(scanner.read_parts_shared_early, files=block_files, left_out=left_out))
-    yield ReadFiles(replace(found, paths=paths), scan, scanner, unread, left_out)
+    yield ReadFiles(replace(found, paths=paths), scan, scanner, unread, left_out, sorted(emptied))
 
 
 def _begin_analysis(job: ImportJob, texts: Sequence[ParsedContent], expected_chars: int) -> None:

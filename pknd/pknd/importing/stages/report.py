@@ -1,5 +1,6 @@
 """Last stage of an import: the summary of what was done, or in a dry run of what would be done."""
 
+import sqlite3
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import cache
@@ -49,6 +50,8 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.ties import describe_blocked_readers
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.staging import no_room_error, room_for_copies
+from pknd.storage.store.sources.gone_files import select_live
+from pknd.storage.store.sources.source_files import Source, audience_of_source
 
 _MAX_NAMED_UNSHOWN = 20
 
@@ -95,9 +98,14 @@ def _needed_bytes(scan: ImportScan, number: int, plan: FilePlan) -> int:
 
 
 def report(
-    job: ImportJob, read: ReadFiles, plan: ImportPlan, applied: AppliedImport, pruned: Pruned
+    job: ImportJob,
+    read: ReadFiles,
+    plan: ImportPlan,
+    applied: AppliedImport,
+    pruned: Pruned,
+    ignored: Sequence[Source],
 ) -> ImportSummary:
-    """Build the summary of an import. Blocking."""
+    """Build the summary of an import. The items of the `ignored` files were left alone. Blocking."""
     people = job.people
     scan = read.scan
     store = job.env.store
@@ -138,7 +146,9 @@ def report(
             for number, left_item in describe_old_items(imported).items()
         ),
         linked=applied.relinked_count,
-        gone=store.read_blocking(lambda db: describe_gone(db, pruned.staying)),
+        gone=store.read_blocking(
+            lambda db: describe_gone(db, [*pruned.staying, *_select_shared(db, ignored)])
+        ),
         trashed=store.read_blocking(lambda db: describe_gone(db, pruned.trashed)),
         files=_describe_planned_files(imported, people) if job.request.dry_run else (),
         folders=tuple(sorted(folder_plan.shared_folders)),
@@ -171,6 +181,10 @@ def report(
             for clause in describe_blocked_readers(people, name, people.me)
         ),
     )
+
+
+def _select_shared(db: sqlite3.Connection, sources: Sequence[Source]) -> list[Source]:
+    return [source for source in select_live(db, sources) if audience_of_source(db, source) != PRIVATE]
 
 
 def _names_credential(note: FileNote) -> bool:

@@ -21,6 +21,7 @@ from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.versions.successors import order_replaced_ids
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import stored_versions
@@ -58,12 +59,16 @@ class AttachmentNarrower:
         Blocking. Raise DomainError if some content is not on this machine, or if the disk is full.
         """
         draft = draft_copy(self._store, attachment.stored, audience, self._publisher.people)
+        old_id = attachment.stored.record.item_id
+        state = self._store.read_blocking(partial(state_of, item=old_id))
+        if audience == PRIVATE and state.circle is None:
+            # An imported picture stays in its folder. Other readers may not know that folder's name.
+            draft = draft.with_fields(path=state.path)
         copy = self._publisher.sign_file(
             replace(draft, origin=ContentOrigin.REPEATED, is_attached=True).with_fields(
                 links=attachment.item.links
             )
         )
-        old_id = attachment.stored.record.item_id
         history_notes = self._publisher.sign_all(
             self._store.read_blocking(partial(self._draft_history, item=old_id, copy=copy.record))
         )

@@ -557,7 +557,10 @@ def draft_withdrawal(db: sqlite3.Connection, state: ItemState) -> UnsignedRecord
     """Draft the retraction that only the readers of a hidden item obey."""
     me = AuthorId(OWNER.get(db) or b"")
     kept_settings = Placement(
-        is_restorable=True, is_along=state.trash.is_along, is_fileless=state.trash.is_fileless
+        is_restorable=True,
+        is_along=state.trash.is_along,
+        is_fileless=state.trash.is_fileless,
+        is_barred=state.trash.is_barred,
     )
     extra = seen_fields(db, state.item, me) | placement_fields(kept_settings)
     draft = retraction_draft(state.audience, state.item, same_heads(state), extra=extra)

@@ -21,6 +21,7 @@ from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.sources.canonical_paths import are_distinct_entries, is_export_entry
 from pknd.storage.store.sources.gone_files import gone_below, gone_from
 from pknd.storage.store.sources.source_files import (
+    GoneCause,
     Source,
     SourceFile,
     audience_of_source,
@@ -216,7 +217,11 @@ class FileMatcher:
         gone = (source for root in self._roots for source in gone_below(self.db, root, _MAX_COMPARED_TEXTS))
         sources = [*islice((*missing, *self.occupants.values(), *gone), _MAX_COMPARED_TEXTS)]
         sources += (source for path in self.open_files for source in gone_from(self.db, path))
-        return [source for source in dict.fromkeys(sources) if self._old_text(source).phrases]
+        return [
+            source
+            for source in dict.fromkeys(sources)
+            if source.cause is not GoneCause.MARKED and self._old_text(source).phrases
+        ]
 
     def _find_narrower(self, path: Path, audience: str, sources: Iterable[Source]) -> Source | None:
         """Find an item that lacks some of these readers, and whose own words a file resembles."""

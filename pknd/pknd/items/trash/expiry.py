@@ -81,7 +81,7 @@ class TrashExpiry:
             for state in _expiring(db)
             if (end := end_of_days(db, state)) is not None
             and end <= time
-            and not successor_items(db, state.item)
+            and (state.trash.is_barred or not successor_items(db, state.item))
         ]
 
 

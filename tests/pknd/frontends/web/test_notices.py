@@ -41,7 +41,7 @@ async def test_a_member_is_still_told_who_gets_her_searches(anna, browser: Brows
         assert "answer your searches, and see your name" in (await browser.get(address))[1]
 
 
-@pytest.mark.parametrize("code", ["folder-export-shared", "kept-note-stays", "circle-blocked"])
+@pytest.mark.parametrize("code", ["folder-new-rule", "kept-note-stays", "circle-blocked"])
 def test_a_failed_backup_hides_no_leak_and_a_dispute_stays(code: str) -> None:
     alerts = [
         Alert("backup", "it failed", "retry"),

@@ -153,7 +153,8 @@ def determine_audience(
     `parse_error` is an error message about a broken `audience` line, if any. It makes the text private.
     """
     if parse_error:
-        return StatedAudience(PRIVATE, parse_error, f"{parse_error}; it is kept private")
+        problem = Notice(parse_error, code=NoticeCode.UNKNOWN_AUDIENCE)
+        return StatedAudience(PRIVATE, problem, f"{parse_error}; it is kept private")
     audience_fields = [entry for entry in entries if entry.name == AUDIENCE_FIELD]
     stated_audience = _parse_audience_field(audience_fields) if audience_fields else StatedAudience()
     if not stated_audience.stays_private:
@@ -184,7 +185,8 @@ def _parse_audience_field(fields: Sequence[Field]) -> StatedAudience:
     else:
         return StatedAudience(name, f"it says audience: {name}" if name != "public" else "")
     warning = f"{problem}; it is kept private: write private, trusted, public, or a team's or person's name"
-    return StatedAudience(PRIVATE, problem, Notice(warning, code=NoticeCode.UNKNOWN_AUDIENCE), circle)
+    code = NoticeCode.UNKNOWN_AUDIENCE
+    return StatedAudience(PRIVATE, Notice(problem, code=code), Notice(warning, code=code), circle)
 
 
 def _private_reason(name: str, value: Value) -> str | None:

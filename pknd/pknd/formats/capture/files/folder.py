@@ -62,8 +62,8 @@ class FoundFile:
     problem: CaptureError | None = None
     skip_reason: str | None = None  # The reason to skip it.
     is_secret: bool = False  # It is skipped because it contains keys or passwords.
-    is_newly_skipped: bool = False
-    """True if the path is skipped now, although an earlier release imported it."""
+    rule: str | None = None
+    """The ignore file that excludes the path, or a rule of pkn's that earlier releases lacked."""
     cause: OSError | None = None  # The failed read behind the problem.
     remember_as: ExclusionScope | None = None
     """How to remember the skipped path so that it stays unpublished. None if the path is not remembered."""
@@ -79,8 +79,8 @@ def unreadable_file(path: Path, root: Path, cause: OSError) -> FoundFile:
 class KnownFiles(Protocol):
     """Cache of the files seen in an earlier folder scan, so that a later scan can skip unchanged files."""
 
-    def record_folder(self, folder: str) -> None:
-        """Note that the current scan has found `folder`. Called before the folder's files are checked."""
+    def record_folder(self, folder: str, rules: IgnoreRules) -> bool:
+        """Note that the scan enters `folder`. Tell whether its rules differ from the earlier scan's."""
 
     def held_back_reason(self, folder: str) -> str | None:
         """Return why a whole folder must wait for the user's approval, or None if it need not."""
@@ -88,7 +88,7 @@ class KnownFiles(Protocol):
     def covers(self, path: str) -> bool:
         """Tell whether the current scan is to look at a file or folder at all."""
 
-    def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
+    def is_known(self, entry: os.DirEntry[str]) -> bool:
         """Tell whether a regular file is unchanged since the earlier scan. May raise OSError."""
 
 
@@ -168,7 +168,7 @@ class _SkipReason:
 
     message: str
     is_secret: bool = False
-    is_newly_skipped: bool = False
+    rule: str | None = None
     remember_as: ExclusionScope | None = None
     is_placeholder: bool = False
 
@@ -178,13 +178,13 @@ class _SkipReason:
             root,
             skip_reason=self.message,
             is_secret=self.is_secret,
-            is_newly_skipped=self.is_newly_skipped,
+            rule=self.rule,
             remember_as=self.remember_as,
             is_placeholder=self.is_placeholder,
         )
 
 
-_PACKAGE_SKIP_REASON = _SkipReason(PACKAGE_REASON, is_newly_skipped=True, remember_as=ExclusionScope.TREE)
+_PACKAGE_SKIP_REASON = _SkipReason(PACKAGE_REASON, rule=PACKAGE_REASON, remember_as=ExclusionScope.TREE)
 
 
 @value_class
@@ -248,15 +248,17 @@ class _FolderWalker:
             )
             return
         rules = rules.for_subfolder(folder, names)
+        has_new_rules = False
         if self.known_files is not None:
-            self.known_files.record_folder(folder)
+            has_new_rules = self.known_files.record_folder(folder, rules)
             entries = [entry for entry in entries if self.known_files.covers(entry.path)]
         for entry in entries:
             if entry.name in NEVER_IMPORTED_NAMES:
                 continue
             try:
                 is_file = entry.is_file(follow_symlinks=False)
-                if self.known_files is not None and is_file and self.known_files.is_known(entry, rules):
+                is_known = self.known_files is not None and is_file and self.known_files.is_known(entry)
+                if is_known and not (has_new_rules and rules.excluding_file(entry.path, is_folder=False)):
                     continue
                 path = parent / entry.name
                 # Links are not followed, so that an import never publishes what lies elsewhere.
@@ -347,17 +349,14 @@ class _FolderWalker:
             return None
         ignore_file = rules.excluding_file(path, is_folder=True)
         if ignore_file:
-            is_newly_skipped = rules.is_new_exclusion(path, is_folder=True)
             remember_as = (
                 ExclusionScope.TREE if folder_clutter_reason(name, sibling_names) else ExclusionScope.FOLDER
             )
-            return _SkipReason(
-                f"by {ignore_file}", is_newly_skipped=is_newly_skipped, remember_as=remember_as
-            )
+            return _skip_by_ignore_file(ignore_file, rules, remember_as)
         if ignore_file != "" and (clutter := folder_clutter_reason(name, sibling_names)):
             return _SkipReason(
                 clutter,
-                is_newly_skipped=new_clutter_reason(name, sibling_names) is not None,
+                rule=new_clutter_reason(name, sibling_names),
                 remember_as=None if clutter == CONFLICT_COPY_REASON else ExclusionScope.TREE,
             )
         return _SkipReason(HIDDEN) if name.startswith(".") else None
@@ -394,7 +393,8 @@ class _FolderWalker:
             return replace(reason, is_placeholder=True)
         try:
             if (secret := find_secret_in_file(entry.path, entry.name)) is not None:
-                return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.FILE)
+                rule = reason.rule if reason else None
+                return _SkipReason(secret, is_secret=True, rule=rule, remember_as=ExclusionScope.FILE)
         except OSError:
             if reason is None:
                 raise
@@ -416,14 +416,16 @@ def _is_backup(entry: os.DirEntry[str]) -> bool:
         return False  # The later checks report it.
 
 
+def _skip_by_ignore_file(name: str, rules: IgnoreRules, scope: ExclusionScope) -> _SkipReason:
+    # An unreadable ignore file may have an exception for the path.
+    return _SkipReason(f"by {name}", rule=None if rules.read_error else name, remember_as=scope)
+
+
 def _skip_reason_by_rules(
     entry: os.DirEntry[str], rules: IgnoreRules, *, is_hidden: bool
 ) -> _SkipReason | None:
     if ignore_file := rules.excluding_file(entry.path, is_folder=False):
-        is_newly_skipped = rules.is_new_exclusion(entry.path, is_folder=False)
-        return _SkipReason(
-            f"by {ignore_file}", is_newly_skipped=is_newly_skipped, remember_as=ExclusionScope.FILE
-        )
+        return _skip_by_ignore_file(ignore_file, rules, ExclusionScope.FILE)
     if real_name := name_behind_placeholder(entry.name):
         real_path = entry.path.removesuffix(entry.name) + real_name
         if rules.excluding_file(real_path, is_folder=False):

@@ -23,11 +23,11 @@ from pknd.formats.capture.files.program_rules import SETTINGS_ENTRIES, read_prog
 from pknd.formats.capture.files.rule_files import read_rule_file, simplify_wildcards
 from pknd.formats.capture.files.unreadable import file_exists, libraries_for, read_error
 
-_PKNIGNORE = ".pknignore"
+PKNIGNORE = ".pknignore"
 _GITIGNORE = ".gitignore"
 _GLOBAL_GITIGNORE = "git's settings"
 _IGNORE_FILE_NAME_VARIANTS = {
-    name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)
+    name: (name, *cloud_placeholder_names(name)) for name in (PKNIGNORE, _GITIGNORE)
 }
 _SPELLING_VARIANT_COUNT = 5
 
@@ -43,6 +43,7 @@ class _IgnoreFile:
     name: str
     matchers: dict[int, _PathMatcher]  # by variant
     error: OSError | None = None
+    text: str = ""
 
 
 @value_class
@@ -72,8 +73,8 @@ class IgnoreRules:
             outer_git_files = _read_outer_git_files(folder)
         if any(name in names for name in _IGNORE_FILE_NAME_VARIANTS[_GITIGNORE]):
             git_files = _read_ignore_file(folder, _GITIGNORE) + git_files
-        if any(name in names for name in _IGNORE_FILE_NAME_VARIANTS[_PKNIGNORE]):
-            pkn_files = _read_ignore_file(folder, _PKNIGNORE) + pkn_files
+        if any(name in names for name in _IGNORE_FILE_NAME_VARIANTS[PKNIGNORE]):
+            pkn_files = _read_ignore_file(folder, PKNIGNORE) + pkn_files
         program_files = _read_program_files(folder, names) + self.program_files
         return IgnoreRules(git_files, pkn_files, program_files, outer_git_files)
 
@@ -81,6 +82,11 @@ class IgnoreRules:
     def read_error(self) -> OSError | None:
         """The error of the first ignore file that could not be read, or None if all rules are known."""
         return next((ignore_file.error for ignore_file in self._files if ignore_file.error), None)
+
+    @property
+    def fingerprint(self) -> int:
+        """A number that changes with the rules. It holds only within one process."""
+        return hash(tuple((file.base, file.name, file.text) for file in self._files))
 
     def excluding_file(self, path: str, *, is_folder: bool) -> str | None:
         """Return the name of the ignore file, such as ".gitignore", that excludes a path.
@@ -91,14 +97,6 @@ class IgnoreRules:
             return None
         exact_verdict = next(verdicts := self._match_spelling_variants(path + "/" * is_folder))
         return exact_verdict or next(filter(None, verdicts), exact_verdict)
-
-    def is_new_exclusion(self, path: str, *, is_folder: bool) -> bool:
-        """Tell whether an earlier release may have imported an excluded path.
-
-        The first releases read only the ignore files among the notes, and only in their exact spelling.
-        """
-        first_rules = IgnoreRules(self.git_files, self.pkn_files)
-        return not next(first_rules._match_spelling_variants(path + "/" * is_folder))
 
     def for_named_folder(self, folder: str) -> IgnoreRules:
         """Return the rules to use inside a folder that the user has explicitly asked to import.
@@ -151,7 +149,7 @@ def read_parent_rules(folder: str) -> IgnoreRules:
                 for name in (
                     ".git",
                     *_IGNORE_FILE_NAME_VARIANTS[_GITIGNORE],
-                    *_IGNORE_FILE_NAME_VARIANTS[_PKNIGNORE],
+                    *_IGNORE_FILE_NAME_VARIANTS[PKNIGNORE],
                     *SETTINGS_ENTRIES,
                 )
                 if file_exists(parent / name)
@@ -233,7 +231,7 @@ def _parse_globs(folder: str, name: str, patterns: Sequence[str]) -> _IgnoreFile
     except Exception as error:
         # The library has no public class for its limit on patterns.
         raise read_error(Path(folder, name), f"its patterns are not valid: {error}") from error
-    return _IgnoreFile(folder.removesuffix(os.sep) + os.sep, name, matchers)
+    return _IgnoreFile(folder.removesuffix(os.sep) + os.sep, name, matchers, text=variants[0])
 
 
 def _compile_globs(lines: str) -> _PathMatcher:
@@ -249,11 +247,11 @@ def _parse_ignore_file(folder: str, name: str, text: str) -> _IgnoreFile:
     # Older programs of Windows write its Western code page.
     decoded = re.sub("[\udc80-\udcff]", lambda byte: chr(ord(byte[0]) & 0xFF), text)
     with_forward_slashes = (
-        re.sub(r"(?m)^(!?)\./", r"\1/", decoded.replace("\\", "/")) if name == _PKNIGNORE else decoded
+        re.sub(r"(?m)^(!?)\./", r"\1/", decoded.replace("\\", "/")) if name == PKNIGNORE else decoded
     )
     variants = (text, *_spelling_variants(decoded)[1:3], *_spelling_variants(with_forward_slashes)[3:])
     matchers = dict(enumerate(map(cache(_compile_matcher), variants)))
-    return _IgnoreFile(folder.removesuffix(os.sep) + os.sep, name, matchers)
+    return _IgnoreFile(folder.removesuffix(os.sep) + os.sep, name, matchers, text=text)
 
 
 def _spelling_variants(text: str) -> tuple[str, ...]:

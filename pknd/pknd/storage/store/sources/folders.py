@@ -7,7 +7,8 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
-from pknd.storage.store.settings import FOLDER_PAGES
+from pknd.storage.store.settings import FOLDER_IGNORED, FOLDER_PAGES
+from pknd.storage.store.sources.held_back import hash_path
 
 
 @value_class
@@ -71,6 +72,7 @@ def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
     if number is not None:
         db.execute("DELETE FROM followed_file WHERE folder = ?", (number,))
         FOLDER_PAGES.of(number).remove(db)
+        FOLDER_IGNORED.of(hash_path(path)).remove(db)
         db.execute("DELETE FROM followed_folder WHERE number = ?", (number,))
 
 

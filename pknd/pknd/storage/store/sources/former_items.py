@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import Cid
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM
 from pknd.storage.store.rows import select_in
 from pknd.storage.store.settings import LEFT_ITEM
 
@@ -58,6 +59,12 @@ def former_rows_below(db: sqlite3.Connection, root: Path) -> list[FormerRow]:
             rows.append(FormerRow(Cid(bytes.fromhex(key)), path, *map(unhexlify, details)))
     has_file_query = "SELECT 1 FROM source WHERE item = ? LIMIT 1"
     return [row for row in rows if db.execute(has_file_query, (row.item,)).fetchone() is None]
+
+
+def is_shown_to_others(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether a current item that is not private links to this one."""
+    query = f"SELECT 1 FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND head AND audience IS NOT 'private'"  # noqa: S608
+    return db.execute(query, (item,)).fetchone() is not None
 
 
 def is_former_item(db: sqlite3.Connection, item: Cid) -> bool:

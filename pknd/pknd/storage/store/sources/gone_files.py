@@ -10,6 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.source_files import (
     Fate,
+    GoneCause,
     Source,
     mark_gone,
     path_range_below,
@@ -48,6 +49,23 @@ def gone_since(db: sqlite3.Connection, time: int) -> list[Source]:
     sources = select_sources(db, "gone > 0 AND gone > ? ORDER BY +path", time)
     folders = [folder.path for folder in followed_folders(db)] if sources else []
     return [source for source in sources if any(map(source.path.is_relative_to, folders))]
+
+
+def marked_sources(db: sqlite3.Connection) -> list[Source]:
+    """List the items whose files have become items for fewer readers, the latest last."""
+    return select_sources(db, "gone > 0 AND cause = ? ORDER BY gone", GoneCause.MARKED)
+
+
+def add_marked(db: sqlite3.Connection, sources: Iterable[Source], now: int) -> None:
+    """Note that items have lost their files to newer items. The rows have no digests, so no file matches."""
+    for source in sources:
+        db.execute("DELETE FROM source WHERE item = ? AND gone", (source.item,))
+        db.execute(
+            "INSERT INTO source (path, digest, content, item, record, fate, cause, gone)"
+            " SELECT ?1, x'', x'', ?2, ?3, ?4, ?5, max(?6, ifnull(max(gone), 0) + 1)"
+            " FROM source WHERE path = ?1",
+            (os.fsencode(source.path), source.item, source.record, source.fate, source.cause, now),
+        )
 
 
 def select_live(db: sqlite3.Connection, sources: Iterable[Source]) -> list[Source]:

@@ -30,16 +30,28 @@ from pknd.storage.store.sources.standalone import forget_standalone, is_standalo
 
 # Size of the hashes that mark retracted files. Only hashes are stored, since path and text must be erased.
 _MARK_HASH_BYTES = 16
-_COLUMNS = "path, digest, item, record, content, names, front_matter, mentions, gone, fate"
+_COLUMNS = "path, digest, item, record, content, names, front_matter, mentions, gone, fate, cause"
 
 
 class Fate(StrEnum):
     """What becomes of an item whose file is gone."""
 
     OPEN = "open"  # Nothing is decided yet.
-    OLD = "old"  # Likewise, but its file may have gone before pkn put such items into the trash.
+    OLD = "old"  # Likewise, but only the user decides: it may predate an upgrade, or come from git.
     ASKED = "asked"  # It waits for the user's answer, and no new reader gets it.
     SETTLED = "settled"  # It went into the trash, or the user keeps it.
+
+
+class GoneCause(StrEnum):
+    """Why a file counts as gone for its item, although it is still there."""
+
+    EMPTIED = "emptied"
+    IGNORED = "ignored"
+    MARKED = "marked"  # It allows fewer readers, and is another item now.
+
+    @property
+    def label(self) -> str:
+        return "limited to fewer readers" if self is GoneCause.MARKED else self.value
 
 
 @value_class
@@ -71,6 +83,7 @@ class Source:
     gone: int = 0
     """When the file was found gone, or its item's fate was decided. It is 0 while the file is present."""
     fate: Fate | None = field(default=None, compare=False)
+    cause: GoneCause | None = field(default=None, compare=False)
 
     @property
     def path(self) -> Path:
@@ -202,7 +215,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     insert_rows(
         db,
         f"INSERT OR REPLACE INTO source ({_COLUMNS})",
-        10,
+        11,
         [
             (
                 os.fsencode(source.path),
@@ -214,6 +227,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
                 source.file.front_matter,
                 source.file.mentions,
                 0,
+                None,
                 None,
             )
             for source in sources
@@ -249,12 +263,13 @@ def mark_gone(db: sqlite3.Connection, sources: Iterable[Source], now: int) -> No
     """Note that files are gone, which frees their paths. An item with another file just loses this one."""
     for source in sources:
         row = "path = :path AND gone = 0 AND item = :item"
-        values = {"path": os.fsencode(source.path), "item": source.item, "now": now, "fate": Fate.OPEN}
+        values = {"path": os.fsencode(source.path), "item": source.item, "now": now}
+        values |= {"fate": source.fate or Fate.OPEN, "cause": source.cause}
         if len(sources_of(db, source.item)) > 1:
             db.execute(f"DELETE FROM source WHERE {row}", values)  # noqa: S608
         else:
             db.execute(
-                "UPDATE source SET fate = coalesce(fate, :fate), link_state = NULL,"  # noqa: S608
+                "UPDATE source SET fate = coalesce(fate, :fate), cause = :cause, link_state = NULL,"  # noqa: S608
                 f" gone = (SELECT max(:now, max(gone) + 1) FROM source WHERE path = :path) WHERE {row}",
                 values,
             )
@@ -354,7 +369,7 @@ def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
         return
     TRASHED_SOURCES.of(item).remove(db)
     rows = list(map(_with_all_columns, rows))
-    db.executemany(f"INSERT OR IGNORE INTO source ({_COLUMNS}) VALUES ({', '.join('?' * 10)})", rows)  # noqa: S608
+    db.executemany(f"INSERT OR IGNORE INTO source ({_COLUMNS}) VALUES ({', '.join('?' * 11)})", rows)  # noqa: S608
     sources = sources_of(db, item)
     present = [source for source in sources if not source.gone and _path_mark(source.path).exists(db)]
     put_sources(db, present)
@@ -445,15 +460,15 @@ def select_sources(
 
 
 def _source_from_row(row: Sequence[Any]) -> Source:
-    path, digest, item, record, content, names, front_matter, mentions, gone, fate = row
+    path, digest, item, record, content, names, front_matter, mentions, gone, fate, cause = row
     aliases = tuple(json.loads(names)) if names else ()
     file = SourceFile(Path(os.fsdecode(path)), digest, content, aliases, front_matter, mentions)
-    return Source(file, Cid(item), Cid(record), gone, fate and Fate(fate))
+    return Source(file, Cid(item), Cid(record), gone, fate and Fate(fate), cause and GoneCause(cause))
 
 
 def _with_all_columns(row: Sequence[Any]) -> Sequence[Any]:
-    """Complete a row that was set aside before migration 106, which lacks three columns."""
-    return (*row, None, 0, None)[:10]
+    """Complete a row that an earlier release has set aside, which lacks up to four of the last columns."""
+    return (*row, *(None, 0, None, None)[len(row) - 7 :])
 
 
 def _encode_names(names: Sequence[str]) -> str | None:

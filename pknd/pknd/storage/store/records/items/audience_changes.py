@@ -239,9 +239,10 @@ def mark_notice_checked(db: sqlite3.Connection, notice: Cid) -> None:
 def transfer_source_files(db: sqlite3.Connection, old: Cid) -> None:
     """Make the files from which an old item was imported belong to the item's replacement.
 
-    This also applies if another machine changed the audience.
+    This also applies if another machine changed the audience. An item that a mark has parted from its file
+    keeps its row, so that it can return.
     """
-    if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (
+    if db.execute("SELECT 1 FROM source WHERE item = ? AND cause IS NOT 'marked'", (old,)).fetchone() and (
         new := replacement_of(db, old)
     ):
         db.execute(
