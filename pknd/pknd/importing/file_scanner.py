@@ -53,7 +53,7 @@ from pknd.items.publishing.drafts import content_warnings
 from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.sources.file_matcher import MAY_BE_RENAMED
 from pknd.items.sources.files import digest_of_file, snapshot_file
-from pknd.items.sources.planning import AudienceRules
+from pknd.items.sources.planning import AudienceRules, find_requested_copy
 from pknd.social.trust.audiences import choose_audience, clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
@@ -247,6 +247,8 @@ class FileScanner:
         source = source or self._trashed_sources.get(read.file.path)
         if copy is not None and source is not None and source.item == copy.protected_item:
             source = None
+        if source is not None and scan.requested_audience and read.file.path in scan.named_paths:
+            source = self._choose_copy(db, read, source)
         if source is not None and is_mail_file(read.parsed):
             source = self._mails.keep_as_shared(db, read, source)
         guess = self._settle_guess(db, read, source)
@@ -329,6 +331,16 @@ class FileScanner:
         if scanned.is_changed and parsed.text:
             self.new_chars += len(parsed.text)
             self.new_texts.append(parsed)
+
+    def _choose_copy(self, db: sqlite3.Connection, read: ReadFile, source: Source) -> Source:
+        """Prefer the item that the requested readers have of a named file."""
+        path = read.file.path
+        if self._job.unmoved_paths is not None or path in self.matcher.assigned:
+            return source
+        copy = find_requested_copy(db, source, self._audience_rules_for(db, read.parsed, source, read.path))
+        if copy is not None:
+            self.matcher.resumed_paths.add(path)
+        return copy or source
 
     def _settle_guess(self, db: sqlite3.Connection, read: ReadFile, source: Source | None) -> SettledGuess:
         if read.parsed.guess is None:

@@ -79,12 +79,14 @@ def test_naming_earlier_readers_updates_their_item_alone(trio, tmp_path):
         tmp_path,
         {"prices.md": note("Prices", "It costs walnuts.").replace("Prices\n", "Prices\n\nDearer.\n")},
     )
-    anna.pkn("import", path, "--to", "Carla", "--yes")
+    anna.pkn("import", path, "--to", "Carla")
     settle()
     assert reads(carla, "dearer") and not reads(ben, "dearer")
     assert anna.pkn("publish", path, "--to", "Ben")["item"] == first
     settle()
     assert reads(ben, "dearer") and reads(ben, "autumn") and not reads(carla, "autumn")
+    assert anna.pkn("import", path, "--to", "Carla")["unchanged"] == 1
+    assert anna.pkn("publish", path)["audience"] == "Carla"
     assert [len(reader.pkn("list")["items"]) for reader in (ben, carla)] == [1, 1]
 
 

@@ -49,6 +49,7 @@ class SourceMatcher:
         """Whether a new file could not be read. It may be a missing one."""
         self.matched_paths: set[Path] = set()
         """The stored paths of the items that have found their file."""
+        self.resumed_paths: set[Path] = set()  # as in `MatchedFiles`
         self._job = job
         self._scan = scan
         self._people = job.people

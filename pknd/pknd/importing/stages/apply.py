@@ -127,7 +127,7 @@ async def apply_plan(
     if scan.sites.addresses.has_changed:
         await store.write(scan.sites.addresses.save)
     await _rebind_files(job, scan, matched, plan)
-    await _update_unchanged_sources(job, plan)
+    await _update_unchanged_sources(job, matched, plan)
     async with aclosing(writer.write(job.named_paths)) as steps:
         async for progress in steps:
             yield progress
@@ -316,7 +316,7 @@ def _plan_item_marks(job: ImportJob, scan: ImportScan, numbers: Collection[int])
     return mark_item
 
 
-async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> None:
+async def _update_unchanged_sources(job: ImportJob, matched: MatchedFiles, import_plan: ImportPlan) -> None:
     """Store the current properties, paths and digests of files that need no new version."""
     unchanged = import_plan.select_plans(Action.KEEP)
     properties = await job.env.store.read(
@@ -336,7 +336,7 @@ async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> 
     matched_sources = [
         plan.source
         for number, plan in unchanged.items()
-        if plan.source and (plan.is_resumed or number in import_plan.continued)
+        if plan.source and (number in import_plan.continued or plan.file.path in matched.resumed_paths)
     ]
 
     def update_sources(db: sqlite3.Connection) -> None:

@@ -273,8 +273,6 @@ class _Planner:
         if verdict.wait:
             return FileDecision(path, Action.WAIT, verdict.wait.reason)
         plan = self._plan_file(scanned, verdict.rules)
-        if plan.is_resumed and plan.source:
-            self._scan.items[number] = plan.source.item
         if plan.is_same:
             return FileDecision(path, Action.KEEP, plan.reason, plan)
         if plan.is_erased and not self._job.request.again:
@@ -298,7 +296,6 @@ class _Planner:
             scanned.stored_source,
             self._job.people,
             keep_metadata=keep_metadata,
-            is_named=scanned.file.path in scan.named_paths and self._job.unmoved_paths is None,
         )
         if scanned.export_match and scanned.source and scanned.source.digest == scanned.file.digest:
             plan = replace(plan, is_same=True, is_fixed=True)

@@ -51,6 +51,8 @@ class MatchedFiles:
     """The stored paths of the items that have found their file."""
     discovered_sources: Sequence[Source]
     """The matches with items that this computer had not linked to a file."""
+    resumed_paths: Container[Path]
+    """The files that go back to an earlier item, whose readers the user has named."""
     held_back_check: HeldBackCheck
 
 
@@ -92,6 +94,7 @@ def _match_files(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> Mat
         vacated_bans,
         matcher.matched_paths,
         matcher.discovered_sources,
+        matcher.resumed_paths,
         held_back_check,
     )
 

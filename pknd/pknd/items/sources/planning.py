@@ -56,7 +56,7 @@ from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.settings import CONVERTS_SINCE
 from pknd.storage.store.sources.canonical_paths import is_export_entry
-from pknd.storage.store.sources.source_files import Source, SourceFile
+from pknd.storage.store.sources.source_files import Source, SourceFile, audience_of_source
 
 SAME_READERS_NOTICE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)
 """Reason shown to the user when a file keeps the audience of its earlier version."""
@@ -159,7 +159,6 @@ class FilePlan:
     merged_versions: tuple[Cid, ...] = ()  # the further versions that pkn wrote the file from
     lacks_hidden_comments: bool = False  # as a file of a team's export does
     is_relocated: bool = False  # the source gets its new path before anything is written
-    is_resumed: bool = False  # `source` is an earlier item of the file, which gets the file back
 
     @property
     def has_moved(self) -> bool:
@@ -182,6 +181,15 @@ class FilePlan:
         return LeftItem(format_path(self.file.path), cid_text(self.source.item), self.left, self.audience)
 
 
+def find_requested_copy(db: sqlite3.Connection, source: Source, rules: AudienceRules) -> Source | None:
+    """Find the earlier item that the requested readers have of a file, whose present item is for others."""
+    old_audience = audience_of_source(db, source)
+    if source.gone or rules.requested in (None, old_audience):
+        return None
+    audience, _ = rules.desired_audience(old_audience)
+    return find_former_source(db, source.path, audience) if audience == rules.requested else None
+
+
 def plan_file(
     db: sqlite3.Connection,
     files: BlockFiles,
@@ -192,13 +200,11 @@ def plan_file(
     people: PeopleView,
     *,
     keep_metadata: bool = False,
-    is_named: bool = False,
 ) -> FilePlan:
     """Decide how to publish a file: as a new item, as a new version, or not at all.
 
     `source` links the file to the item that it was matched to, if any. `stored_source` is the link that the
-    store held for the file's path at the time of that match. If the user has named the file (`is_named`) and
-    readers who have an earlier item of it, that item becomes the plan's `source`.
+    store held for the file's path at the time of that match.
 
     Raises:
         DomainError: the requested audience does not exist.
@@ -210,10 +216,6 @@ def plan_file(
     state = state_of(db, source.item)
     old_audience = current.record.audience or PUBLIC
     audience, reason = rules.decide(old_audience)
-    is_for_others = is_named and audience == rules.requested != old_audience
-    if is_for_others and (former := find_former_source(db, source.path, audience)):
-        plan = plan_file(db, files, file, rules, former, stored_source, people, keep_metadata=keep_metadata)
-        return replace(plan, is_resumed=plan.source is not None)
     make_plan = partial(FilePlan, preconditions=(precondition, not_ended_or_erased(state)))
     if state.ended:
         # An ended item takes no further version, so the file could only become a new item.

@@ -64,9 +64,10 @@ from pknd.items.sources.planning import (
     FilePlan,
     draft_file_version,
     drafts_for_unchanged_file,
+    find_requested_copy,
     plan_file,
 )
-from pknd.items.sources.single_files import match_single_file
+from pknd.items.sources.single_files import SingleMatch, match_single_file
 from pknd.items.versions.editors import check_may_edit, is_own
 from pknd.items.versions.successors import find_replaced_ids
 from pknd.social.trust.audiences import (
@@ -329,16 +330,11 @@ def plan_publication(
     stays_private = match.is_lookalike and not (request.audience or file_content.audience)
     requested = PRIVATE if stays_private else request.audience
     rules = AudienceRules(default_audience, requested, file_content.audience, may_widen=True)
+    if source is not None and (copy := find_requested_copy(db, source, rules)):
+        source = copy
+        match = SingleMatch(copy, (replace(copy, file=file),))
     file_plan = plan_file(
-        db,
-        files,
-        file,
-        rules,
-        source,
-        source_at(db, file.path),
-        people,
-        keep_metadata=request.keep_metadata,
-        is_named=True,
+        db, files, file, rules, source, source_at(db, file.path), people, keep_metadata=request.keep_metadata
     )
     if source is not None and source.gone:
         # Another file may have its old path by now.
@@ -362,7 +358,7 @@ def plan_publication(
             return UnchangedItem(
                 newest.record,
                 moved,
-                (file_plan.source,) if file_plan.is_resumed and file_plan.source else match.discovered,
+                match.discovered,
                 (*narrowing, *cautions),
                 drafts_for_unchanged_file(db, file_plan),
             )
