@@ -105,7 +105,7 @@ def test_copies_say_that_they_are_behind(trio, tmp_path):
     file.write_text("# Dinner\n\nWe meet on Monday.\n")
     [warning] = anna.pkn("publish", str(file))["warnings"]
     assert "the copy for Ben" in warning
-    anna.pkn(*shlex.split(warning.split("`")[1])[-3:])
+    anna.pkn(*shlex.split(warning.split("`")[1])[-4:])
     settle()
     assert reads(ben, "monday") and reads(carla, "monday")
     for words in (("show", copy), ("query", "friday")):
