@@ -116,10 +116,6 @@ def matched_searches(line: NewsLine) -> str:
     return f"matches {', '.join(line.watches)}"
 
 
-def rival_versions(line: NewsLine) -> str:
-    return f"{line.heads} current versions" if line.heads > 1 else ""
-
-
 def _bundle_pattern(line: NewsLine) -> str:
     if line.mention:
         return "mentioned you {:,} times"

@@ -109,7 +109,7 @@ def news(*lines: NewsLine, left: int = 0, upto: int = 7, looked: int | None = No
         ),
         (
             line(NewsReason.VERSION, heads=2),
-            "Bea wrote a new version of Boundary layers  (note, 3 d, 2 current versions)",
+            "Bea wrote a new version of Boundary layers  (note, 3 d, has a conflict)",
         ),
         (line(NewsReason.CUTTING), "Bea made a copy or excerpt: Boundary layers  (note, 3 d)"),
         (

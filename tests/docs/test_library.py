@@ -40,7 +40,7 @@ POST:items/{item}/share POST:circles/{circle}/role POST:items/{item}/sign-offs/r
 POST:items/{item}/sign-offs/reminders POST:items/{item}/sign-offs/end POST:items/{item}/sign-offs/text
 GET:items/{item}/sign-offs/changes GET:items/{item}/sign-offs/proof POST:import POST:retract
 DELETE:drafts/{draft} DELETE:feeds/{feed} DELETE:folders DELETE:joins/{number} DELETE:phones/{number}
-DELETE:items/{item}/rating POST:items/{item}/corrections POST:folders/share
+DELETE:items/{item}/rating POST:items/{item}/corrections POST:folders/share POST:items/{item}/file
 POST:folders/prune POST:comments/{comment}/keep
 PUT:questions/{item}/closed DELETE:questions/{item}/closed
 PUT:questions/{item}/skipped DELETE:questions/{item}/skipped

@@ -121,7 +121,7 @@ def _list_news_details(line: NewsLine) -> list[str]:
     if searches := news_words.matched_searches(line):
         detail_parts.append(searches)
     if line.reason is NewsReason.VERSION and line.heads > 1:
-        detail_parts.append(news_words.rival_versions(line))
+        detail_parts.append("has a conflict")
     if remark is None and line.item.trust is Trust.NONE:
         detail_parts += relationship_labels(line.item)
     elif readers := audience_label(line.item):

@@ -54,7 +54,7 @@ from pknd.inbox.watching import list_watched
 from pknd.inbox.without_private import MayKnow, without_private
 from pknd.items.reading.filters import saved_filters
 from pknd.items.reading.summaries import SourceDevices, summary_of
-from pknd.items.versions.item_text import read_merged_text
+from pknd.items.versions.item_text import read_merged_text, versions_behind
 from pknd.social.circles.members.guests import list_guests
 from pknd.social.trust.audiences import circle_name, find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -658,8 +658,9 @@ def _count_conflicting_versions(db: sqlite3.Connection, files: BlockFiles, state
     The count is 1 if there is no conflict. Versions that have not been received yet do not count.
     """
     text_merge = state.text_merge
-    text = read_merged_text(db, files, text_merge) if len(text_merge.merged) > 1 else None
-    return (len(text_merge.merged) if text is not None and text.conflicts else 1) + len(text_merge.unmerged)
+    count = len(versions_behind(db, text_merge.merged))
+    text = read_merged_text(db, files, text_merge) if count > 1 else None
+    return (count if text is not None and text.conflicts else 1) + len(text_merge.unmerged)
 
 
 def _describe_watch(saved: SavedWatch, view: PeopleView, unread_count: int) -> Watch:

@@ -119,7 +119,7 @@ from pknd.items.sources.publish import Amendment, UnchangedItem, is_piped_mail, 
 from pknd.items.versions.author_view import read_author_payload, with_hidden_comments
 from pknd.items.versions.editors import check_may_edit, check_not_ended, editing_mode, may_correct
 from pknd.items.versions.history import read_history
-from pknd.items.versions.item_text import ItemText, load_versions
+from pknd.items.versions.item_text import ItemText, load_versions, versions_behind
 from pknd.items.versions.own_tags import has_own_tags, with_earlier_tags
 from pknd.items.versions.shown_text import (
     fetch_for_display,
@@ -783,6 +783,13 @@ class Items:
         return await self._build_detail(
             stored_versions[0], await fetch_merged_text(store, self.contents, stored_versions, timeout_s)
         )
+
+    async def show_merged_versions(self, shown: Sequence[str]) -> list[ItemDetail]:
+        """Return each version whose wording the text of the versions `shown` has, newest first."""
+        versions = await self._env.store.read(
+            lambda db: load_versions(db, versions_behind(db, [*map(parse_cid, shown)]))
+        )
+        return [await self._build_detail(version, None) for version in versions]
 
     async def _build_detail(
         self,

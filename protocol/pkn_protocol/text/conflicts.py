@@ -92,6 +92,15 @@ def find_two_way_conflicts(lines: Sequence[str]) -> list[tuple[ConflictBlock, li
     ]
 
 
+def name_marks(text: str, first: str, last: str) -> str:
+    """Write the names of the first and the last wording on the marks of each conflict."""
+    lines = split_lines(text)
+    for conflict in find_conflicts(lines):
+        lines[conflict.begin] = lines[conflict.begin].replace(BEGIN_MARKER, f"{BEGIN_MARKER} {first}")
+        lines[conflict.end - 1] = lines[conflict.end - 1].replace(END_MARKER, f"{END_MARKER} {last}")
+    return "".join(lines)
+
+
 def _find_separators(bare_lines: Sequence[str]) -> set[int]:
     """Find the numbers of the `=======` lines that separate the wordings of a conflict.
 

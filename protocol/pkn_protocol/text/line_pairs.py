@@ -60,7 +60,7 @@ def _compare(old: list[str], new: list[str]) -> Iterator[tuple[bool, slice, slic
     yield True, slice(len(old) - end, None), slice(len(new) - end, None)
 
 
-def count_equal(first: Sequence[str], second: Sequence[str]) -> int:
+def count_equal[T](first: Sequence[T], second: Sequence[T]) -> int:
     """Count the elements with which both sequences begin."""
     differences = (at for at, pair in enumerate(zip(first, second, strict=False)) if pair[0] != pair[1])
     return next(differences, min(len(first), len(second)))

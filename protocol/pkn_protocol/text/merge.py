@@ -15,7 +15,7 @@ from pkn_protocol.text.edits import Edits
 from pkn_protocol.text.labels import relabel
 from pkn_protocol.text.line_merge import Parts, merge_chunks, merge_lines
 from pkn_protocol.text.matching import TooDifferent, lines_of
-from pkn_protocol.text.merge_check import is_sound, mark_returned_lines
+from pkn_protocol.text.merge_check import have_changed_one_row, is_sound, mark_returned_lines
 from pkn_protocol.text.outline import OutlineReader
 from pkn_protocol.text.outline_merge import conflict_of_blocks, merge_outlines
 from pkn_protocol.values import value_class
@@ -72,7 +72,7 @@ def _choose_sound_merge(by_lines: Parts, base: str, this: str, other: str) -> Pa
         edits = Edits(base, this, relabelled)
         by_lines = merge_lines(base, this, relabelled)
     by_lines = mark_returned_lines(by_lines, edits)
-    is_line_merge_sound = is_sound(by_lines, edits)
+    is_line_merge_sound = is_sound(by_lines, edits) and not have_changed_one_row(edits)
     if is_line_merge_sound and not _count_disputed_lines(by_lines):
         return by_lines
     # The marks of an earlier conflict belong to no block.

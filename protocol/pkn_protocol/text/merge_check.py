@@ -48,6 +48,16 @@ def _deleted_texts(edits: Edits, deleter: Side, keeper: Side) -> set[str]:
     return {line.text for line in kept if line.wording in gone} - {line.text for line in deleter.lines}
 
 
+def have_changed_one_row(edits: Edits) -> bool:
+    """Tell whether neither side has kept some row of a table. Lines cannot say what has become of it."""
+
+    def count_rows(lines: Sequence[Line]) -> Counter[str]:
+        return Counter(line.wording for line in lines if line.kind is Kind.TABLE and line.wording.strip("| "))
+
+    rows = count_rows(edits.base)
+    return bool(rows and (rows - count_rows(edits.this.lines)) & (rows - count_rows(edits.other.lines)))
+
+
 def is_sound(parts: Parts, edits: Edits) -> bool:
     """Tell whether a merge is right, whichever side's wordings are chosen in its conflicts."""
     if _is_nested_and_reordered(edits, edits.this, edits.other):

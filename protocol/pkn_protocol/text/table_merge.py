@@ -1,13 +1,13 @@
 """Three-way merge of a Markdown table by its cells (SPEC, Pages, The merge by the outline)."""
 
-from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.diff3 import Conflict
 from pkn_protocol.text.line_merge import Parts
 from pkn_protocol.text.order_merge import merge_order, numbered
+from pkn_protocol.text.row_pairs import pair_rows
 
 _MAX_COLUMNS = 128
 _MAX_CELLS = 200_000
@@ -18,9 +18,6 @@ _PIPE = lazy_pattern(r"(?<!\\)\|")
 _DASHES = lazy_pattern(r"-+")
 _HEADS = "heads"
 _RULE = "rule"
-
-_Cells = Mapping[str, str]
-"""A row's cells by the names of their columns."""
 
 
 class _Table:
@@ -35,15 +32,31 @@ class _Table:
             self._find_renamed_columns(body, base)
         cells = [dict(zip_longest(self.columns, row, fillvalue="")) for row in grid]
         names = numbered("|".join(filter(None, row)) for row in body)
+        self.doubtful_rows: set[str] = set()
+        """The base's rows that this side has either rewritten, or replaced by others."""
         if base is not None:
-            old_names = _match_rows(base, cells[2:], self.columns)
-            names = [old_names.get(number, f"new {name}") for number, name in enumerate(names)]
+            names = self._name_as_in_base(names, cells[2:], base)
         self.rows = dict(zip((_HEADS, _RULE, *names), cells, strict=True))
         self.lines = dict(zip(self.rows, lines, strict=True))
 
     @property
     def body(self) -> list[str]:
         return list(self.rows)[2:]
+
+    def _name_as_in_base(
+        self, names: list[str], rows: Sequence[Mapping[str, str]], base: _Table
+    ) -> list[str]:
+        shared = [column for column in base.columns if column in self.columns]
+        old_names = base.body
+        old_numbers, doubtful = pair_rows(
+            [tuple(base.rows[name][column] for column in shared) for name in old_names],
+            [tuple(row[column] for column in shared) for row in rows],
+        )
+        self.doubtful_rows = {old_names[number] for number in doubtful}
+        return [
+            old_names[old_numbers[number]] if number in old_numbers else f"new {name}"
+            for number, name in enumerate(names)
+        ]
 
     def _find_renamed_columns(self, body: Sequence[Sequence[str]], base: _Table) -> None:
         """Give a new column the name of a missing one, if it has most of its values."""
@@ -102,48 +115,6 @@ def read_grid(lines: Sequence[str]) -> list[list[str]]:
     return grid if is_small and max(map(len, grid)) == width == len(grid[1]) else []
 
 
-def _match_rows(base: _Table, rows: Sequence[_Cells], columns: Sequence[str]) -> dict[int, str]:
-    """Map the numbers of a side's rows to the names of the rows in the base that they continue."""
-    shared = [column for column in base.columns if column in columns]
-    old_names = base.body
-    old_rows = [base.rows[name] for name in old_names]
-    pairs: dict[int, int] = {}
-
-    def pair_by(key: Callable[[_Cells], Hashable], accepts: Callable[[int, int], bool]) -> None:
-        taken = set(pairs.values())
-        candidates = defaultdict[Hashable, list[int]](list)
-        for old_number in reversed(range(len(old_rows))):
-            if old_number not in taken:
-                candidates[key(old_rows[old_number])].append(old_number)
-        for number, row in enumerate(rows):
-            numbers = [] if number in pairs else candidates[key(row)]
-            if numbers and accepts(number, numbers[-1]):
-                pairs[number] = numbers.pop()
-
-    def pair_by_name(width: int) -> None:
-        """Pair by the first cells, where they have a letter or are two, and no other old row has them."""
-
-        def name_of(row: _Cells) -> tuple[str, ...]:
-            return tuple(row[column] for column in shared[:width])
-
-        names = {name for name, count in Counter(map(name_of, old_rows)).items() if count == 1}
-        names = {name for name in names if width > 1 or any(map(str.isalpha, name[0]))}
-        pair_by(name_of, lambda number, _: name_of(rows[number]) in names)
-
-    def is_edited_in_place(number: int, old_number: int) -> bool:
-        equal_count = sum(rows[number][column] == old_rows[old_number][column] != "" for column in shared)
-        return 2 * equal_count >= len(shared) and pairs.get(number - 1, -1) == old_number - 1
-
-    if shared:
-        pair_by(lambda row: tuple(row[column] for column in shared), lambda *_: True)
-        pair_by_name(1)
-        # A first column of numbers may only count the rows.
-        pair_by(lambda row: tuple(row[column] for column in shared[1:]), is_edited_in_place)
-    if len(shared) > 2:
-        pair_by_name(2)
-    return {number: old_names[old_number] for number, old_number in pairs.items()}
-
-
 def _has_written(base: _Table, side: _Table, row: str, columns: Sequence[str]) -> bool:
     """Tell whether a side has a value in these cells of a row that the base lacks."""
     old_cells = base.rows.get(row, {})
@@ -156,17 +127,23 @@ def _merge_row(
     """Return a row's cells as each side would have them. They are equal unless the row has a conflict."""
     old_cells = base.rows.get(row, {})
 
+    def has_changed(side: _Table) -> bool:
+        cells = side.rows.get(row, {})
+        return any(cells[column] != old_cells.get(column, "") for column in columns if column in cells)
+
+    is_doubtful = row in this.doubtful_rows or row in other.doubtful_rows
+    # A value must not pass from one row to another that has only taken its place.
+    is_disputed = is_doubtful and has_changed(this) and has_changed(other)
+
     def cells_of(side: _Table, opposite: _Table) -> list[str]:
-        if row in base.rows and row not in side.rows:
+        if row in base.rows and (row not in side.rows or not (row in opposite.rows or has_changed(side))):
             return []
-        if row in base.rows and row not in opposite.rows and not _has_written(base, side, row, columns):
-            return []
-        cells = []
-        for column in columns:
-            old = old_cells.get(column, "")
-            own = side.rows.get(row, {}).get(column, old)
-            cells.append(opposite.rows.get(row, {}).get(column, old) if own == old else own)
-        return cells
+        own = old_cells | side.rows.get(row, {})
+        theirs = old_cells if is_disputed else old_cells | opposite.rows.get(row, {})
+        return [
+            (theirs if own.get(column, "") == old_cells.get(column, "") else own).get(column, "")
+            for column in columns
+        ]
 
     return cells_of(this, other), cells_of(other, this)
 

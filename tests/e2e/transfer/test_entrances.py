@@ -87,7 +87,7 @@ OTHER_ROUTES = {
         enclosures.INTRODUCE questions.KEEP""",
     "They give peers no content.": """
         assistants.WRITE_NOTE assistants.LEAVE_DRAFT backups.RESTORE_NOTE enclosures.PREVIEW_ENCLOSURE
-        folders.UNFOLLOW folders.PRUNE feeds.ADD_FEED work.RETRACT_ALL
+        folders.UNFOLLOW folders.PRUNE feeds.ADD_FEED work.RETRACT_ALL selections.RESTORE_SELECTION
         exporting.EXPORT_BUNDLE exporting.EXPORT_SITE exporting.EXPORT_MARKDOWN feeds.EXPORT_FEED""",
 }
 OTHER_FORMS = {

@@ -19,6 +19,8 @@ EXEMPT = {
     "POST visibility": "needs a local network, and a life keeps to loopback",
     "POST devices/{device}/review": "has its own random histories, in test_removed_devices.py",
     "POST tags/rename": "writes what tagging writes, and each tag of a life is a word of its own",
+    "POST trash/restore": "has its own random histories, in test_same_item.py",
+    "POST items/{item}/file": "imports what a followed folder would import a moment later",
     "POST meaning/offer": "downloads a model",
     "POST recognition/again": "needs tesseract or a speech model, which take seconds for a file",
     "POST items/{item}/corrections": "needs recognised words",

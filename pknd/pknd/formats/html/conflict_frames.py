@@ -134,14 +134,17 @@ def add_choice_buttons(
 def _wording_owners(wordings: Sequence[str], versions: Sequence[MergedVersion]) -> list[str | None]:
     """Return the author's label, such as "Bruno's", for each wording (side) of a merge conflict.
 
-    The author is found by looking for the wording in each version's text. Where that is ambiguous, the label
-    is None or the whole list is empty.
+    `versions` are newest first. Among more than two, the author is found by looking for the wording in each
+    version's text. Where that is ambiguous, the label is None or the whole list is empty.
     """
     # A version with marks has taken over other people's wordings.
     if len({version.owner for version in versions}) < len(versions) or any(
         BEGIN_MARKER in version.text for version in versions
     ):
         return []
+    if len(versions) == len(wordings) == 2:
+        # A merged row is in neither version, but the older one's wording always comes first.
+        return [version.owner for version in reversed(versions)]
     candidates = [
         [version.owner for version in versions if wording and wording in version.text] for wording in wordings
     ]

@@ -75,10 +75,13 @@ class PlannedMerge:
         return self.target.record.audience or PUBLIC
 
 
-def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view: PeopleView) -> PlannedMerge:
+def plan_merge(
+    db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view: PeopleView, *, has_marks: bool = False
+) -> PlannedMerge:
     """Plan to merge the versions or excerpts `other_refs` into the item `ref`.
 
-    If `other_refs` is empty, merge all the item's current versions.
+    If `other_refs` is empty, merge all the item's current versions. With `has_marks`, a single one will do,
+    since it has a conflict to resolve.
     """
     target = find_item(db, ref)
     item = target.record.item_id
@@ -115,7 +118,8 @@ def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view
     own_ids = [cid for cid, version in candidates.items() if version.record.item_id == item]
     merged = [version for cid, version in candidates.items() if cid in ancestry.newest([*own_ids, cid])]
     # A single version that is not current comes from a stranger. Merging it means adopting it.
-    if len(merged) == 1 and (not other_refs or merged[0].record.id in state.readable_versions):
+    is_whole = len(merged) == 1 and (not other_refs or merged[0].record.id in state.readable_versions)
+    if is_whole and not (has_marks and len(candidates) == 1):
         raise DomainError(
             ErrorCode.CONFLICT,
             "there is nothing to merge: "

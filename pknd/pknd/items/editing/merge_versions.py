@@ -3,7 +3,8 @@
 Normally each reader's machine merges the edits itself. That needs the version on which both edits are based.
 A team member who cannot decrypt old versions lacks that version, and so needs the merge version (SPEC, Pages,
 Merging). So does any later reader outside teams. There a merge version also makes the replaced versions past,
-and the owner writes one when a friend has taken a line out of her page.
+and the owner writes one when a friend has taken a line out of her page. A conflict in a table gets one
+everywhere, since an earlier release would merge it into two rows.
 """
 
 import math
@@ -17,6 +18,7 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import versions_in_plan
+from pkn_protocol.text.conflict_tables import has_table_conflict
 from pkn_protocol.text.replaced_lines import find_replaced_lines
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -83,7 +85,7 @@ class MergeVersionPublisher:
         return None
 
     def _find_readable_epochs(self) -> _ReadableEpochs:
-        epoch_sets_by_circle = {
+        return {
             name: {
                 frozenset(circle.readable_by(member))
                 for member in circle.people
@@ -91,7 +93,6 @@ class MergeVersionPublisher:
             }
             for name, circle in self._publisher.people.circles.items()
         }
-        return {name: epoch_sets for name, epoch_sets in epoch_sets_by_circle.items() if epoch_sets}
 
     async def _publish_due_merges(
         self, states: Sequence[ItemState], readable_epochs: _ReadableEpochs
@@ -132,30 +133,30 @@ class MergeVersionPublisher:
         authors = list(dict.fromkeys(head.record.author for head in heads))
         if own_keys.author not in authors or not may_edit(state, self._publisher.people):
             return None
-        if not self._lacks_base(db, state, heads, readable_epochs[state.circle]):
+        files = self._env.store.files
+        # Equal versions, such as two merge versions, merge without their bases. So these cause no third.
+        is_needed = _lacks_base(db, state, heads, readable_epochs[state.circle]) and (
+            _differ_in_fields([head.record for head in heads])
+            or len({read_title_and_text(db, files, head.record) for head in heads}) > 1
+        )
+        if not (is_needed or self._has_new_table_conflict(db, state, heads)):
             return None
         own_head_record = next(head.record for head in heads if head.record.author == own_keys.author)
         return authors.index(own_keys.author) + (0 if own_head_record.by == own_keys.device else len(authors))
 
-    def _lacks_base(
-        self,
-        db: sqlite3.Connection,
-        state: ItemState,
-        heads: Sequence[StoredRecord],
-        member_epochs: Collection[frozenset[bytes]],
+    def _has_new_table_conflict(
+        self, db: sqlite3.Connection, state: ItemState, heads: Sequence[StoredRecord]
     ) -> bool:
-        """Tell whether a member can read a head, but not all versions that the merge needs."""
-        needed = load_versions(db, versions_in_plan(state.text_merge.plan))
-        # A member who can read no head must not get the past through a merge version.
-        if not any(
-            any(head.scope in epochs for head in heads)
-            and not all(version.scope in epochs for version in needed)
-            for epochs in member_epochs
-        ):
+        if self._settled_heads.get(state.item) == state.heads:
             return False
-        # Equal texts, such as two merge versions, merge without their bases. So these cause no third.
         files = self._env.store.files
-        return len({read_text(db, files, head.record, max_bytes=MAX_SHOWN_TEXT_BYTES) for head in heads}) > 1
+        if (merged := read_merged_text(db, files, state.text_merge)) is None:
+            return False
+        texts = (read_text(db, files, head.record, max_bytes=MAX_SHOWN_TEXT_BYTES) for head in heads)
+        if has_table_conflict(merged.text) and merged.text not in texts:
+            return True
+        self._settled_heads[state.item] = state.heads
+        return False
 
     def _queue_position_outside_teams(self, db: sqlite3.Connection, state: ItemState) -> int | None:
         """Like `_queue_position`. The user signs only her own words, and those of people whom she trusts."""
@@ -188,8 +189,9 @@ class MergeVersionPublisher:
         texts = {version.id: read_title_and_text(db, files, version) for version in replaceable}
         has_replaced_lines = bool(find_replaced_lines(texts.values(), f"{merged.title}\n{merged.text}"))
         # Equal texts merge without their base, and a conflict is left to a person.
-        needs_base = (
-            len({read_title_and_text(db, files, head) for head in heads}) > 1 and not merged.conflicts
+        needs_base = _differ_in_fields(heads) or (
+            len({read_title_and_text(db, files, head) for head in heads}) > 1
+            and (not merged.conflicts or has_table_conflict(merged.text))
         )
         if not (has_replaced_lines or needs_base):
             self._settled_heads[state.item] = state.heads
@@ -213,6 +215,25 @@ class MergeVersionPublisher:
             )
             return False
         return True
+
+
+def _lacks_base(
+    db: sqlite3.Connection,
+    state: ItemState,
+    heads: Sequence[StoredRecord],
+    member_epochs: Collection[frozenset[bytes]],
+) -> bool:
+    """Tell whether a member can read a head, but not all versions that the merge needs."""
+    needed = load_versions(db, versions_in_plan(state.text_merge.plan)) if member_epochs else ()
+    # A member who can read no head must not get the past through a merge version.
+    return any(
+        any(head.scope in epochs for head in heads) and not all(version.scope in epochs for version in needed)
+        for epochs in member_epochs
+    )
+
+
+def _differ_in_fields(heads: Sequence[Record]) -> bool:
+    return len({(head.kind, body_of(head).title, frozenset(body_of(head).tags)) for head in heads}) > 1
 
 
 def _copied_fields(version: Record) -> tuple[object, ...]:

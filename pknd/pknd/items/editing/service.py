@@ -16,8 +16,10 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.text.ancestry import MergedVersions, run_merge
+from pkn_protocol.text.conflicts import name_marks
 from pkn_protocol.text.cuttings import has_lines, with_left_out
 from pkn_protocol.text.differences import unified_diff
+from pkn_protocol.text.merge import MergedText, count_conflicts
 from pknd.base.errors import DomainError
 from pknd.items.contents.hidden_comments import with_earlier_comments
 from pknd.items.editing.accepting import SuggestionDecider
@@ -44,7 +46,7 @@ from pknd.items.references import (
 )
 from pknd.items.versions.editors import check_may_edit
 from pknd.items.versions.history import describe_version
-from pknd.items.versions.item_text import load_versions
+from pknd.items.versions.item_text import current_text, load_versions, versions_behind
 from pknd.items.versions.texts import (
     MissingText,
     VersionTextLoader,
@@ -257,7 +259,12 @@ class EditingService:
 
         Return the plan, the loader that holds the texts, and the ids of the versions.
         """
-        planned_merge = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._people.view))
+
+        def plan(db: sqlite3.Connection) -> PlannedMerge:
+            text = current_text(db, self._env.store.files, find_item(db, ref).record.item_id)
+            return plan_merge(db, ref, others, self._people.view, has_marks=bool(text and text.conflicts))
+
+        planned_merge = await self._env.store.read(plan)
         texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
         for version in planned_merge.versions:
             await texts.load(version)
@@ -266,14 +273,15 @@ class EditingService:
         return planned_merge, texts, merged_refs
 
     async def _merge_texts(self, planned_merge: PlannedMerge, texts: VersionTextLoader) -> MergedVersions:
-        view = self._people.view
+        [first, *others] = planned_merge.versions
+        if not others and first.record.id in planned_merge.state.readable_versions:
+            return await self._env.store.read(
+                partial(self._name_conflicts, version=first, text=texts.loaded[first.record.id] or "")
+            )
 
         def version_label(cid: Cid) -> str:
             version = next(candidate for candidate in planned_merge.versions if candidate.record.id == cid)
-            number = planned_merge.numbers.get(cid)
-            author = "you" if version.record.author == view.me else view.label(version.record.author)
-            printable_author = " ".join("".join(char for char in author if char.isprintable()).split())
-            return f"{'cutting' if number is None else f'version {number}'} by {printable_author}"
+            return self._label(version, planned_merge.numbers.get(cid))
 
         merge_task = partial(run_merge, planned_merge.plan, make_text_lookup(texts.loaded), version_label)
         while True:
@@ -281,6 +289,19 @@ class EditingService:
                 return await compare_in_thread(merge_task)
             except MissingText as missing:
                 await texts.try_load(missing.cid)
+
+    def _name_conflicts(self, db: sqlite3.Connection, version: StoredRecord, text: str) -> MergedVersions:
+        """Give the marks in a version's own text the names that a merge of its sources would have."""
+        sources = load_versions(db, versions_behind(db, [version.record.id]))
+        names = [self._label(source, version_number(db, source.record)) for source in reversed(sources)]
+        older, newer = names if len(names) == 2 else ("one version", "the other")
+        return MergedVersions(MergedText(name_marks(text, older, newer), count_conflicts(text)), True)
+
+    def _label(self, version: StoredRecord, number: int | None) -> str:
+        view = self._people.view
+        author = "you" if version.record.author == view.me else view.label(version.record.author)
+        printable_author = " ".join("".join(char for char in author if char.isprintable()).split())
+        return f"{'cutting' if number is None else f'version {number}'} by {printable_author}"
 
 
 def _require_merge_adds_lines(planned_merge: PlannedMerge, texts: VersionTextLoader) -> None:

@@ -3,11 +3,11 @@
 import sqlite3
 from collections.abc import Collection, Sequence
 
-from pkn_protocol.pages.history import VersionHistory, mergeable_type, wording_of
+from pkn_protocol.pages.history import VersionHistory, body_of, mergeable_type, wording_of
 from pkn_protocol.pages.state import TextMerge
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.text.ancestry import run_merge, versions_in_plan
+from pkn_protocol.text.ancestry import Ancestry, run_merge, versions_in_plan
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import count_conflicts
 from pkn_protocol.values import value_class
@@ -93,6 +93,15 @@ def merged_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord
         version.record.id,
     )
     return read_merged_text(db, files, state.text_merge) if differs_from_version else None
+
+
+def versions_behind(db: sqlite3.Connection, shown: Sequence[Cid]) -> list[Cid]:
+    """List the versions whose wordings a text has, newest first. A merge version only repeats others."""
+    versions = [version.record for version in load_versions(db, shown)]
+    if not versions or not all(body_of(version).joined for version in versions):
+        return list(shown)
+    parents = {each.record.id: each.record.replaces for each in load_versions(db, versions[0].replaces)}
+    return Ancestry(parents).newest(cid for cid in versions[0].replaces if cid in parents)
 
 
 def merge_version_texts(

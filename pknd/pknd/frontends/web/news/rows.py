@@ -95,8 +95,8 @@ class NewsRow:
             OWN_LATE: StepLink("Open your drafts", "/drafts"),
         }
         steps = [steps_by_event[self.line.event]] if self.line.event in steps_by_event else []
-        if versions := news_words.rival_versions(self.line):
-            steps.append(StepLink(f"Merge its {versions}", f"/items/{item.item}/merge"))
+        if self.line.heads > 1:
+            steps.append(StepLink("Resolve its conflict", f"/items/{item.item}/merge"))
         return steps
 
 

@@ -187,9 +187,7 @@ async def format_changes(context: WebContext, before: ItemDetail, after: ItemDet
 
 async def _load_merged_versions(context: WebContext, item: ItemDetail) -> tuple[MergedVersion, ...]:
     """Read the versions that were merged into a text with conflicts."""
-    versions = [
-        await context.items.service.show_versions([version_id], timeout_s=0) for version_id in item.shown
-    ]
+    versions = await context.items.service.show_merged_versions(item.shown)
     return tuple(
         MergedVersion(
             "yours" if version.trust is Trust.SELF else f"{name_author(version)}’s", version.text or ""
