@@ -136,8 +136,9 @@ async def test_a_followed_folder_raises_one_alert_and_a_shared_note_stays_one_it
             text = " ".join((await alerts()).values())
             return [quote in text for quote in (LINE, "Password: …", "diary.md", "new.md")]
 
-        await until_so("the alerts", quotes, [True, True, True, False])
+        await until_so("the alerts", quotes, [True, True, False, False])
         await garden.rests()
+        assert "Diary" not in await garden.shared()
         write(garden.folder, {"cabin.md": CABIN + "And a lamp.\n"})
         await garden.rests()
         assert set(await alerts()) == {"folder-kept-back"}

@@ -17,7 +17,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.audience_changes import earlier_items, is_withdrawn, redirect_notice_of
 from pknd.storage.store.settings import MOVED_WITH_FOLDER
 from pknd.storage.store.sources.held_back import Reason, find_held_back, hash_path
-from pknd.storage.store.sources.source_files import sources_below
+from pknd.storage.store.sources.source_files import sources_below, sources_of
 
 _NARROWED_WITH_SUBFOLDER = "you gave its subfolder fewer readers"
 
@@ -51,6 +51,8 @@ class WideningCheck:
     def find_reason_to_stay(self, item: FolderItem) -> str | None:
         """Say why an item must not get the new readers, whatever its file says now."""
         db = self._db
+        if cause := next((source.cause for source in sources_of(db, item.id) if source.cause), None):
+            return f"its file was {cause.label}"
         limit = limit_of(db, item.id)
         if limit and limit != ATTACHMENT_LIMIT and self._is_widening_from(limit.audience):
             return limit.reason

@@ -91,7 +91,7 @@ async def test_an_item_that_was_left_to_others_goes_with_its_folder(tmp_path: Pa
     _garden(garden, 1)
     async with anna.running() as daemon:
         await _import(anna, garden)
-        (garden / "leeks.md").write_text("---\naudience: private\n---\n# Leeks\n")
+        (garden / "leeks.md").write_text("---\naudience: misspelt\n---\n# Leeks\n")
         (garden / "old" / "n0.md").rename(tmp_path / "n0.md")
         await _import(anna, garden, tmp_path / "n0.md")
         assert await _titles(daemon) == ["Leeks", "Leeks", "Note 0"]

@@ -240,11 +240,13 @@ def transfer_source_files(db: sqlite3.Connection, old: Cid) -> None:
     """Make the files from which an old item was imported belong to the item's replacement.
 
     This also applies if another machine changed the audience. An item that a mark has parted from its file
-    keeps its row, so that it can return.
+    keeps its row beside the file's new item, so that it can return.
     """
-    if db.execute("SELECT 1 FROM source WHERE item = ? AND cause IS NOT 'marked'", (old,)).fetchone() and (
-        new := replacement_of(db, old)
-    ):
+    query = "SELECT 1 FROM source WHERE item = ?"
+    if db.execute(query, (old,)).fetchone() and (new := replacement_of(db, old)):
+        is_marked = db.execute(f"{query} AND cause = 'marked'", (old,)).fetchone()
+        if is_marked and db.execute(query, (new,)).fetchone():
+            return
         db.execute(
             "UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_stored_version(db, new), old)
         )
