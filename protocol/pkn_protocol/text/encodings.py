@@ -8,11 +8,13 @@ _SELF_EVIDENT = (
     *("iso2022_jp_2", "iso2022_jp_ext"),
 )
 """Encodings that bytes hardly have by chance. They overrule a label, since many servers claim Latin-1."""
-_ONLY_IF_STATED = (
-    *("utf-7", "hz", "shift_jis_2004", "cp864"),
-    *("cp1140", "cp424", "cp500", "cp875", "cp1026", "cp273"),
+_GUESSABLE = (
+    *("ascii", "utf-32-le", "utf-32-be", "cp874", *(f"cp{number}" for number in range(1250, 1259))),
+    *("cp932", "euc_jis_2004", "iso2022_jp_2004", "gb18030", "big5hkscs", "cp949", "iso2022_kr"),
 )
-"""Encodings that read plain ASCII as something else, as UTF-7 does with `Alt+PageDown.`."""
+"""The code pages of Windows and East Asia. Among all others, a short text would find a false friend."""
+_DECLARABLE = re.compile(rb"(?i)(?:charset|coding)\s*+[=:]\s*+[\"']?((?:iso|latin|koi8|mac|ibm866)[\w-]*+)")
+"""A further code page that HTML or XML may state. chardet judges whether it does."""
 _UNMARKED_UTF16 = ("utf-16-le", "utf-16-be")
 _SAMPLE_BYTES = 4096
 _SIGN_OF_TEXT = re.compile(r"[ \t\r\n]|[!-~]{4}")
@@ -30,13 +32,13 @@ def detect_encoding(data: bytes, *labels: str | None) -> str | None:
         # chardet alone gives up the mark for one stray byte.
         labels = ("utf-8",)
     stated = [*filter(None, map(codec_of, labels))]
+    declared = filter(None, (codec_of(name.decode()) for name in _DECLARABLE.findall(data[:_SAMPLE_BYTES])))
     encoding = chardet.detect(
         data,
         max_bytes=len(data) + 1,
         prefer_superset=True,
         compat_names=False,
-        include_encodings=(*stated, *_SELF_EVIDENT) if stated else None,
-        exclude_encodings=None if stated else _ONLY_IF_STATED,
+        include_encodings=(*(stated or (*_GUESSABLE, *declared)), *_SELF_EVIDENT),
         no_match_encoding=stated[0] if stated else "cp1252",
     )["encoding"]
     is_guessed_utf16 = encoding in _UNMARKED_UTF16 and not any(codec.startswith("utf-16") for codec in stated)

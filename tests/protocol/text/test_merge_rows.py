@@ -98,7 +98,7 @@ def test_no_row_is_doubled_and_no_value_changes_its_row(first_column, count):
         width = 1 if first_column in ("dates", "years") and seed % 2 else 3
         rows = [new_row(first_cell, number, width) for number in range(5)]
         base = ([*rows[0]][1:], rows)
-        hers, his = acts = [], []
+        hers, his = acts = list[object](), list[object]()
         for side, writer in enumerate("hx"):
             for step in range(random.randint(1, 2)):
                 number = 10 + 4 * step + 2 * side
@@ -106,7 +106,7 @@ def test_no_row_is_doubled_and_no_value_changes_its_row(first_column, count):
                     draw_act(random, play(base, acts[side]), first_cell, f"{writer}{step}", number)
                 )
         texts = ["\n".join([*lines_of(play(base, each), is_counted), ""]) for each in ((), hers, his)]
-        merged = merge_texts(*texts)
+        merged = merge_texts(texts[0], texts[1], texts[2])
         verdicts[bool(merged.conflicts)] += 1
         if not merged.conflicts:
             assert values(merged.text.splitlines(), is_counted) in in_turn(base, hers, his, is_counted), seed

@@ -80,10 +80,10 @@ def test_the_text_is_what_its_program_shows(reader: MediaReader) -> None:
     assert read(reader, ".eml", eml("Hello", docx("beds"))).text == "Hello\n\nAttachment: plan.docx\n\nbeds"
 
 
-@pytest.mark.parametrize("declared", ["koi8-u", "no-such-code"])
-def test_rare_and_unknown_encodings_are_read(reader: MediaReader, declared: str) -> None:
+@pytest.mark.parametrize(("declared", "codec"), [("koi8-u", "koi8-u"), ("no-such-code", "cp1251")])
+def test_rare_and_unknown_encodings_are_read(reader: MediaReader, declared: str, codec: str) -> None:
     text = "Мы посадили яблони вдоль забора, а весной построим новую теплицу для помидоров."
-    mail = f"Content-Type: text/plain; charset={declared}\n\n{text}".encode("koi8-u")
+    mail = f"Content-Type: text/plain; charset={declared}\n\n{text}".encode(codec)
     assert read(reader, ".eml", mail).text == text
 
 
