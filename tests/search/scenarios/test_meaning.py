@@ -407,3 +407,17 @@ async def test_a_failed_download_is_one_line_and_words_go_on(anna: Inside, hub: 
     assert told in await alerts(anna)
     result = await ask(anna, "paid leave")
     assert result.hits and told in result.meaning_problem
+
+
+@pytest.mark.slow
+def test_a_failed_download_leaves_no_older_part_and_names_its_cause(
+    hub: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    model = PUBLISHED_MODELS["english"]
+    blobs = tmp_path / "hub" / f"models--{model.repository.replace('/', '--')}" / "blobs"
+    blobs.mkdir(parents=True)
+    (part := blobs / f"{model.digests[WEIGHTS_FILE]}.1a2b.incomplete").write_bytes(b"half")
+    monkeypatch.setenv("HF_HUB_OFFLINE", "1")
+    with pytest.raises(ModelError, match="HF_HUB_OFFLINE is set"):
+        ModelDownload("off").fetch_model(model)
+    assert not part.exists()

@@ -6,6 +6,7 @@ from functools import cache
 
 from pkn_system import system
 
+UNKNOWN_AUTHORITY_HINT = "if your organisation has its own authority, add it to the system's certificates"
 _CERT_FILE_VARIABLE = "SSL_CERT_FILE"
 
 

@@ -10,6 +10,7 @@ import aiohttp
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
+from pknd.formats.http_client.authorities import UNKNOWN_AUTHORITY_HINT
 
 PRIVATE_ADDRESS_CODE = "private-address"
 """Error code for an internet address that leads into a private network."""
@@ -80,7 +81,7 @@ def connection_error(host: str, error: Exception) -> FetchError:
         return FetchError(
             ErrorCode.UNREACHABLE,
             f"the certificate of {host} is not valid: {getattr(error, 'verify_message', error)}",
-            "if your organisation has its own authority, add it to the system's certificates",
+            UNKNOWN_AUTHORITY_HINT,
         )
     if isinstance(error, aiohttp.ClientSSLError | ssl.SSLError):
         return FetchError(ErrorCode.UNREACHABLE, f"no encrypted connection to {host} is possible")

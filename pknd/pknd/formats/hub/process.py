@@ -3,16 +3,20 @@
 import asyncio
 import json
 import os
+import ssl
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
 import httpx2
 from huggingface_hub import constants, hf_hub_download, set_client_factory
 from huggingface_hub.errors import HfHubHTTPError, LocalEntryNotFoundError
+from huggingface_hub.file_download import repo_folder_name
 from tqdm import tqdm
 from yarl import URL
 
 from pknd.base.worker import Pipes
+from pknd.formats.http_client.authorities import UNKNOWN_AUTHORITY_HINT, verifying_tls_context
 from pknd.formats.http_client.routes import (
     UNUSABLE_PROXY_HINT,
     RouteChoice,
@@ -48,7 +52,7 @@ class _RoutedTransport(httpx2.BaseTransport):
             raise _unusable_proxy_error(route)
         if route.proxy not in self._transports:
             proxy = None if route.proxy is None else str(route.proxy)
-            self._transports[route.proxy] = httpx2.HTTPTransport(proxy=proxy)
+            self._transports[route.proxy] = httpx2.HTTPTransport(verifying_tls_context(), proxy=proxy)
         # HF_HUB_ETAG_TIMEOUT and its like may hold any number, but a wait of over 24 days overflows `poll`.
         request.extensions["timeout"] = {
             phase: None if seconds is None else min(seconds, DOWNLOAD_TIMEOUT_SECONDS)
@@ -85,15 +89,20 @@ def _download(model: PublishedModel, pipes: Pipes, *, is_offline: bool) -> Path:
                 return path
         raise ModelError(f"the downloaded {name} is not the file that its makers published")
 
-    folder = {name: download_verified(name, digest) for name, digest in model.digests.items()}[
-        CONFIG_FILE
-    ].parent
     # A killed download leaves its part, and the client never resumes it.
+    cache = Path(constants.HF_HUB_CACHE, repo_folder_name(repo_id=model.repository, repo_type="model"))
     for digest in model.digests.values():
-        for part in folder.parents[1].glob(f"blobs/{digest}.*incomplete"):
+        for part in cache.glob(f"blobs/{digest}.*incomplete"):
             with suppress(OSError):
                 part.unlink()
-    return folder
+    paths = {name: download_verified(name, digest) for name, digest in model.digests.items()}
+    return paths[CONFIG_FILE].parent
+
+
+def _causes_of(error: BaseException | None) -> Iterator[BaseException]:
+    while error is not None:
+        yield error
+        error = error.__cause__ or error.__context__
 
 
 def _failure_reason(error: BaseException) -> str:
@@ -106,13 +115,17 @@ def _failure_reason(error: BaseException) -> str:
         return str(error)
     if isinstance(error, ValueError) and error.__cause__ is not None:
         return "the model is damaged, and cannot be downloaded again now"
-    for cause in (error, error.__cause__):
+    for cause in _causes_of(error):
+        if isinstance(cause, ssl.SSLCertVerificationError):
+            problem = getattr(cause, "verify_message", cause)
+            return f"the certificate of Hugging Face is not valid: {problem}; {UNKNOWN_AUTHORITY_HINT}"
         if isinstance(cause, HfHubHTTPError):
             return f"Hugging Face answers the download of the model with status {cause.response.status_code}"
     if isinstance(error, OSError) and error.strerror:
         return f"the model cannot be saved: {error.strerror}"
     if isinstance(error, LocalEntryNotFoundError):
-        return "the model cannot be downloaded, because Hugging Face is not reachable"
+        reason = "HF_HUB_OFFLINE is set" if constants.is_offline_mode() else "Hugging Face is not reachable"
+        return f"the model cannot be downloaded, because {reason}"
     return f"the download of the model broke off ({type(error).__name__})"
 
 
