@@ -11,6 +11,7 @@ from wcwidth import wcswidth
 
 from pkn_cli.output.markdown import render_markdown
 from pkn_cli.output.sheets import csv_lines, office_lines
+from pkn_cli.output.texts import text_lines
 from pkn_protocol.control.items import TextState
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
@@ -211,3 +212,15 @@ def test_one_long_row_does_not_multiply_the_work_for_a_table(lay_out, gap: str) 
         return sum(entry.callcount for entry in profile.getstats())
 
     assert count_calls(400) < 2.2 * count_calls(200)
+
+
+def test_a_cell_of_countless_accents_is_measured_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    measured = list[int]()
+    monkeypatch.setattr("wcwidth.wcswidth", lambda text: measured.append(len(text)) or wcswidth(text))
+    text = f"Name,Note\nBolt,{'e' * 100}{'\u0301' * 2000}\n"
+    assert "".join(csv_lines(text, 80)).count("\u0301") == 2000
+    assert sum(measured) < 20 * len(text)
+
+
+def test_a_pipe_gets_the_rows_of_a_table_with_old_line_ends() -> None:
+    assert list(text_lines("a,b\rchair,45\r", markdown=False)) == ["a,b", "chair,45"]

@@ -99,11 +99,12 @@ def _row_lines(row: Row, widths: Sequence[int]) -> Iterator[str]:
 def _fold(cell: str, width: int) -> Iterator[str]:
     """Wrap a cell, and break a word that is wider than its column."""
     for line in wrap(cell, width):
-        start = 0
-        for end in range(1, len(line) + 1) if display_width(line) > width else ():
-            if display_width(line[start:end]) > width:
-                yield line[start : end - 1]
-                start = end - 1
+        start = used_width = 0
+        for position, char in enumerate(line) if display_width(line) > width else ():
+            used_width += (char_width := display_width(char))
+            if used_width > width:
+                yield line[start:position]
+                start, used_width = position, char_width
         yield line[start:]
 
 

@@ -22,10 +22,10 @@ def text_lines(
 
     On a terminal, a first heading or a whole text that only repeats `title` is left out.
     """
+    text = text.replace("\r\n", "\n").replace("\r", "\n")
     width = terminal_width()
     if width is None:
         return sanitized(text, lines=True, prose=True).rstrip("\n").expandtabs(4).split("\n")
-    text = text.replace("\r\n", "\n")
     if markdown:
         text = _strip_front_matter(text)
     if text.strip() in ("", title):

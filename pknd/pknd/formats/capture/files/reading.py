@@ -10,7 +10,14 @@ from typing import IO
 from urllib.parse import unquote
 
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, MAIL, NOTEBOOK, suffix_of, text_format
+from pkn_protocol.file_formats import (
+    DOCUMENT_BY_SUFFIX,
+    DOCUMENT_BY_TYPE,
+    MAIL,
+    NOTEBOOK,
+    suffix_of,
+    text_format,
+)
 from pkn_protocol.mails import has_envelope, has_several_mails, mail_type
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
@@ -62,6 +69,8 @@ _SHORTCUT_SECTION = "InternetShortcut"
 _SHORTCUT_URL_KEY = "URL"
 _NOTION_ID = lazy_pattern(r" [0-9a-f]{32}$")
 # Folders that site generators do not publish, such as Jekyll's drafts.
+_NEVER_EMPTY_SUFFIXES = frozenset({*DOCUMENT_BY_SUFFIX, ".html", ".htm", ".opml", ".enex", ".zip"})
+"""Programs write these formats, so an empty file is the trace of a failure."""
 _PRIVATE_FOLDERS = frozenset({"_drafts", "_private"})
 # Front matter that matters stands within the first bytes.
 _FRONT_MATTER_PROBE_BYTES = 8 * 1024
@@ -174,6 +183,8 @@ def _read_file(path: Path) -> ParsedContent:
 
 def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     head = file.read(HEAD_BYTES)
+    if not head and suffix_of(path.name) in _NEVER_EMPTY_SUFFIXES:
+        raise CaptureError("empty", f"{format_path(path)} is empty", "save or export it again")
     is_complete = len(head) >= size
     if is_complete and (address := extract_shortcut_url(path.name, head)) is not None:
         return _capture_bookmark(path, address)
