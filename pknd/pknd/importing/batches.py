@@ -34,6 +34,7 @@ from pknd.importing.reporting.sent_copies import sent_copy_notes
 from pknd.importing.scan import ImportScan, describe_failure
 from pknd.importing.structure.folder_planning import FolderPlan
 from pknd.importing.structure.relinking import link_targets
+from pknd.importing.uploaded_documents import is_word_file
 from pknd.items.editing.file_merges import merge_with_edits
 from pknd.items.publishing.analysis import TextAnalysis
 from pknd.items.publishing.drafts import analysis_input_of
@@ -318,8 +319,9 @@ class BatchWriter:
         if team_file:
             return replace(draft, is_attached=team_file.attached and is_new)
         if not is_new or is_converted:
-            return draft
-        if scan.verdict(number).shown_by or scan.sites.is_table_of_contents(path):
+            return draft.with_usual_kind() if is_word_file(path) else draft
+        is_shown = scan.verdict(number).shown_by and not scan.is_merely_linked(number, draft.parsed)
+        if is_shown or scan.sites.is_table_of_contents(path):
             return replace(draft, is_attached=True)
         return draft if self._keeps_notes else draft.with_usual_kind()
 

@@ -48,9 +48,10 @@ from pknd.items.links.targets import (
     hrefs_of,
     private_hrefs,
 )
+from pknd.items.links.titles import name_in_link
 from pknd.items.publishing.attachments import MARKUP_SUFFIXES
 from pknd.items.publishing.drafts import content_warnings
-from pknd.items.publishing.uploads import is_uploaded
+from pknd.items.publishing.uploads import embedded_names, is_uploaded
 from pknd.items.sources.file_matcher import MAY_BE_RENAMED
 from pknd.items.sources.files import digest_of_file, snapshot_file
 from pknd.items.sources.planning import AudienceRules, find_requested_copy
@@ -211,6 +212,8 @@ class FileScanner:
                 self._add_file(db, files, number, read, exported, has_any_source=has_any_source)
             if hrefs and number in scan.files:
                 scan.written_links.visible[number] = hrefs
+                if names := _embedded_documents(read.parsed.text or "", hrefs):
+                    scan.written_links.embedded[number] = names
 
     def _convert_mail(self, db: sqlite3.Connection, read: ReadFile) -> list[Path]:
         """Convert a mail if it is to get readers. Return the paths of its attachments."""
@@ -537,6 +540,12 @@ def _limit_to_copy(rules: AudienceRules, copy: SeparateCopy) -> AudienceRules:
 
 def _is_document(parsed: ParsedContent) -> bool:
     return parsed.text is None and document_format(parsed.media_type, parsed.name) is not None
+
+
+def _embedded_documents(text: str, hrefs: Iterable[str]) -> list[str]:
+    """List the names that a text embeds, unless it links to no document, which saves the search."""
+    may_embed = "![" in text and any(document_format(OCTET_STREAM, name_in_link(href)) for href in hrefs)
+    return embedded_names(text) if may_embed else []
 
 
 def _is_markup(parsed: ParsedContent) -> bool:

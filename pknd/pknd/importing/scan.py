@@ -48,6 +48,7 @@ from pknd.items.links.targets import (
     outermost_folders,
     vault_of,
 )
+from pknd.items.publishing.attachments import is_document_or_text
 from pknd.items.publishing.guessed_lines import read_as_prose
 from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.items.publishing.uploads import is_uploaded
@@ -146,6 +147,8 @@ class WrittenLinks:
     """The files that a canvas or drawing shows without a link."""
     hidden: dict[int, tuple[str, ...]] = field(default_factory=dict)
     """The links that readers do not get."""
+    embedded: dict[int, list[str]] = field(default_factory=dict)
+    """The names in those of the visible links that embed their files."""
     conflicted_notes: set[Path] = field(default_factory=set)
     """The notes that wait because they have a merge conflict."""
     read_errors: list[OSError] = field(default_factory=list)
@@ -205,6 +208,8 @@ class ImportScan:
 
     When a file is published, its new item is added to `items` only if the file is in this set.
     """
+    embedded: set[int | None] = field(default_factory=set)
+    """The documents that a text embeds or a canvas shows, among other files."""
     _limits: dict[int, tuple[Limit, ...]] = field(default_factory=dict)
     _consents: dict[int, tuple[Cause, ...]] = field(default_factory=dict)
     _reread_errors: dict[int, DomainError] = field(default_factory=dict)
@@ -283,6 +288,17 @@ class ImportScan:
         if self.sites.is_unused_scaffolding(path) or path in self.team_files.by_path:
             return False
         return self.own_exports is None or not self.own_exports.is_listed(db, path)
+
+    def is_merely_linked(self, number: int, parsed: ParsedContent) -> bool:
+        """Tell whether a file is a document or text with a place of its own, although notes link to it."""
+        file = self.files[number]
+        path = self.path(number)
+        is_part = path in self.converted.conversions.attachment_paths or self.converted.is_converted_entry(
+            path
+        )
+        if is_part or file.needs_link or file.is_drawing or number in self.embedded:
+            return False
+        return is_document_or_text(parsed.media_type, parsed.name)
 
     def list_findings(self, path: Path, parsed: ParsedContent, *, is_exported: bool) -> tuple[Finding, ...]:
         """List the findings that count for a file. `is_exported` means that pkn has exported it."""

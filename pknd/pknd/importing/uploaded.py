@@ -5,10 +5,11 @@ import shutil
 import sqlite3
 from collections.abc import Sequence
 from contextlib import suppress
+from operator import attrgetter
 from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
-from pkn_protocol.records.paths import TOP, UNFIT, typed_path
+from pkn_protocol.records.paths import UNFIT, typed_path
 from pknd.formats.capture.exports.formats import detect_export_format
 from pknd.formats.media.pages.converter import page_name
 from pknd.importing.structure.folder_planning import forget_import_root
@@ -69,11 +70,16 @@ class UploadFolders:
 
         def count_matches(db: sqlite3.Connection, audience: str, destination: str) -> int:
             audience_id = find_audience(self._publisher.people, audience)
-            files = {
-                index: (typed_path(f"{destination}/{path}") or TOP, name)
-                for index, (path, name) in enumerate(texts)
-            }
-            return len(find_ended_files(db, audience_id, files).union(match_files(db, audience_id, files)))
+            known = set[int]()
+            # An earlier upload may have converted a file, or not.
+            for name_of in (page_name, attrgetter("name")):
+                files = {
+                    index: (typed_path("/".join((destination, *path.parts[:-1]))), name_of(path))
+                    for index, path in enumerate(texts)
+                    if may_convert(path) or name_of is not page_name
+                }
+                known.update(find_ended_files(db, audience_id, files), match_files(db, audience_id, files))
+            return len(known)
 
         def find_earlier_upload(db: sqlite3.Connection) -> tuple[str, int, int]:
             for audience in (circle,) if circle else (TRUSTED, PUBLIC, PRIVATE):
@@ -90,11 +96,11 @@ class UploadFolders:
         return target if is_copy else subfolder, audience
 
 
-def _list_page_files(folder: Path) -> list[tuple[str, str]]:
-    """List the files that become pages, each with its subfolder and its item's name."""
+def _list_page_files(folder: Path) -> list[Path]:
+    """List the files that may become pages, by their paths within the folder."""
     relative_paths = (path.relative_to(folder) for path in folder.rglob("*"))
     return [
-        ("/".join(path.parts[:-1]), page_name(path) if may_convert(path) else path.name)
+        path
         for path in relative_paths
         if (may_convert(path) or path.suffix.lower() in NOTE_SUFFIXES)
         and not any(part.startswith(".") for part in path.parts)

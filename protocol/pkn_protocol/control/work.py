@@ -91,6 +91,8 @@ class ImportRequest:
     """
     prune_all: bool = False
     """With `prune`, that yes."""
+    documents: bool | None = None
+    """Internal: whether a team gets an upload's new docx, odt and rtf files as pages. Overrules `pages`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,7 +22,7 @@ FILES: Files = {
     "phones.txt": "Phones\n\nBen has 12.\n",
     "Travel.docx": docx("Take the train."),
 }
-KINDS = {"Gas": "page", "Oil": "page", "Pay": "note", "Phones": "note", "Garden": "file"}
+KINDS = {"Gas": "page", "Oil": "page", "Pay": "note", "Phones": "page", "Garden": "file"}
 
 
 def test_each_command_makes_pages_unless_it_is_told_otherwise(tmp_path):
@@ -57,13 +57,13 @@ def test_each_command_makes_pages_unless_it_is_told_otherwise(tmp_path):
         assert sorted(folder["pages"] for folder in ben.pkn("follow")["folders"]) == [False, True]
 
 
-async def test_the_browser_converts_only_if_it_is_asked_to(anna, browser):
+async def test_the_browser_converts_html_only_if_it_is_asked_to(anna, browser):
     async def kinds():
         return {title: found[0].kind for title, found in (await items(anna)).items()}
 
     await anna.daemon.social.circles.create("works", CircleRequest())
     await confirm(browser, (await drop(browser, "circle=works", FILES))[0])
-    assert await kinds() == KINDS
+    assert await kinds() == KINDS | {"Garden": "page"}
     address, _ = await drop(browser, "circle=works", {"rules.html": "<h1>Rules</h1><p>Wear gloves."})
     assert "Nothing is imported yet" in await confirm(browser, address, convert="yes")
     await confirm(browser, address, convert="yes")

@@ -10,7 +10,7 @@ beside the converted file, which do not exist on disk.
 import asyncio
 import shutil
 import sqlite3
-from collections.abc import AsyncGenerator, Container, Iterator, KeysView, Sequence
+from collections.abc import AsyncGenerator, Callable, Container, Iterator, KeysView, Sequence
 from contextlib import contextmanager
 from dataclasses import field, replace
 from functools import cache, partial
@@ -144,12 +144,11 @@ class PageConversions:
         files: Sequence[Path],
         omissions: Omissions,
         *,
-        wants_pages: bool,
+        wants_page: Callable[[Path], bool],
     ) -> AsyncGenerator[Progress]:
         """Convert files to pages, and yield progress.
 
-        With `wants_pages`, all suitable files are converted. Without it, only the files that an earlier
-        import made into pages are converted.
+        A suitable file is converted if `wants_page` says so, or if an earlier import made it into a page.
         """
 
         def select_files(db: sqlite3.Connection) -> list[tuple[Path, str, bool]]:
@@ -158,7 +157,7 @@ class PageConversions:
                 with self.deferring_read_error(path):
                     was_page = is_converted(db, path)
                     if (
-                        (wants_pages or was_page)
+                        (wants_page(path) or was_page)
                         and path not in self._pages
                         and (syntax := detect_syntax(path))
                     ):

@@ -27,6 +27,7 @@ from pknd.importing.held_back.barred_items import is_emptied
 from pknd.importing.job import ImportJob
 from pknd.importing.scan import ImportScan, ScannedFile, begin_scan
 from pknd.importing.unread_files import UnreadFiles
+from pknd.importing.uploaded_documents import choose_documents
 from pknd.items.publishing.drafts import analysis_input_of
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.source_files import has_sources
@@ -90,13 +91,14 @@ async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progre
     convertible_paths = await job.read_store(
         lambda db: [path for path in converted.convertible_files(paths) if scan.may_convert(db, path)]
     )
+    chosen = await job.read_store(lambda db: choose_documents(db, job, paths))
     conversion_steps = conversions.convert(
         job.env,
         job.publisher.media,
         job.cache.texts,
         convertible_paths,
         converted.omissions,
-        wants_pages=bool(job.request.pages),
+        wants_page=lambda path: chosen.get(path, bool(job.request.pages)),
     )
     async with aclosing(conversion_steps):
         async for progress in conversion_steps:

@@ -205,11 +205,15 @@ class LinkResolver:
             )
             self._scan.linked.update(unique_targets, (number,))
         self._links.visible.clear()
+        for number, names in self._links.embedded.items():
+            path = self._scan.name_index.paths[number]
+            self._scan.embedded.update(self._scan.name_index.find(name, path) for name in names)
         for number, hrefs in self._links.shown.items():
             found = (self._scan.name_index.find(href, self._scan.name_index.paths[number]) for href in hrefs)
             shown = tuple(file for file in found if file is not None and file != number)
             self._scan.put(replace(self._scan.files[number], shown=shown))
             self._shown_files.update(shown)
+            self._scan.embedded.update(shown)
         for number, hrefs in self._links.hidden.items():
             # A hidden comment counts as a private note.
             for linked_number in {

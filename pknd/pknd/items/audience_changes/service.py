@@ -63,6 +63,7 @@ from pknd.items.editing.filing import save_folder_settings
 from pknd.items.editing.item_service import ItemService
 from pknd.items.links.companion_files import is_recording
 from pknd.items.links.targets import hrefs_of, item_id_in_link
+from pknd.items.publishing.attachments import is_listed_document
 from pknd.items.publishing.consent import current_consent
 from pknd.items.publishing.drafts import content_warnings
 from pknd.items.publishing.mails import is_stored_mail, with_mail_files
@@ -437,7 +438,11 @@ class AudienceChanger:
             # It stays beside its recording, which as a note's attachment keeps its folder.
             return draft.with_fields(path=plan.path) if is_recording(plan.item.version) else draft
         if replaced is not plan.item:
-            return replace(draft, is_attached=True).with_fields(handle=None)
+            body = require_item_body(replaced.version)
+            is_listed = store.read_blocking(lambda db: is_listed_document(db, replaced.id, body))
+            draft = replace(draft, is_attached=not is_listed).with_fields(handle=None)
+            # The new readers learn no folder's name but that of the note.
+            return draft.with_fields(path=plan.path) if is_listed else draft
         targets = {href: new_ids.get(Cid(target), target) for href, target in plan.targets.items()}
         ids = {
             cid: Cid(new_target)

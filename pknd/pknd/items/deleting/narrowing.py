@@ -13,7 +13,7 @@ from pknd.items.editing.copies import draft_copy, load_content, replace_item_ids
 from pknd.items.editing.placing import draft_trashing
 from pknd.items.links.tables import choose_link_targets
 from pknd.items.links.targets import hrefs_of
-from pknd.items.publishing.attachments import AttachmentPlan
+from pknd.items.publishing.attachments import AttachmentPlan, is_listed_document
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import same_heads
 from pknd.items.publishing.publisher import Publisher
@@ -64,8 +64,9 @@ class AttachmentNarrower:
         if audience == PRIVATE and state.circle is None:
             # An imported picture stays in its folder. Other readers may not know that folder's name.
             draft = draft.with_fields(path=state.path)
+        is_listed = self._store.read_blocking(lambda db: is_listed_document(db, old_id, attachment.item))
         copy = self._publisher.sign_file(
-            replace(draft, origin=ContentOrigin.REPEATED, is_attached=True).with_fields(
+            replace(draft, origin=ContentOrigin.REPEATED, is_attached=not is_listed).with_fields(
                 links=attachment.item.links
             )
         )

@@ -165,7 +165,8 @@ class Retractor:
         )
         requested_targets = targets
         targets = targets + pre_move_targets
-        attachments = await self._plan_attachments(targets)
+        # `spare` decides on linked documents too, which must not outlast a note that became private.
+        attachments = await self._plan_attachments(targets, keeps_documents=spare is None)
         if spare is not None:
             attachments = await self._env.store.read(lambda db: [spare(db, plan) for plan in attachments])
         former_members = await self._list_former_readers(targets)
@@ -189,7 +190,8 @@ class Retractor:
                 await self._save_history_privately(target.item)
             elif target.item in items_to_restore:
                 await self._undo_audience_change(target.item)
-        attachments = await self._plan_attachments(targets) if items_to_restore else attachments
+        if items_to_restore:
+            attachments = await self._plan_attachments(targets)
         attachment_outcomes = list[AttachmentOutcome]()
         remaining_items = {target.item for target in targets}
         # Older copies go first, since a second call would not find them. The reply lists them last.
@@ -291,11 +293,15 @@ class Retractor:
             for reader in sorted(is_reachable_by_reader, key=view.name)
         )
 
-    async def _plan_attachments(self, targets: Sequence[RetractionTarget]) -> list[AttachmentPlan]:
+    async def _plan_attachments(
+        self, targets: Sequence[RetractionTarget], *, keeps_documents: bool = True
+    ) -> list[AttachmentPlan]:
         items = [target.item for target in targets]
         trashed = {target.item for target in targets if target.trash}
         view = self._people.view
-        return await self._env.store.read(lambda db: plan_attachments(db, items, view, trashed=trashed))
+        return await self._env.store.read(
+            lambda db: plan_attachments(db, items, view, trashed=trashed, keeps_documents=keeps_documents)
+        )
 
     async def withdraw_attachment(
         self, attachment: AttachmentPlan, in_transaction: TransactionStep | None = None
@@ -376,6 +382,8 @@ class Retractor:
         reason = (
             "it may have been published by itself" if attachment.is_standalone else "another note shows it"
         )
+        if attachment.is_spared:
+            reason = "it stands in the tree by itself"
         return make_outcome("kept", f"stays for {readers}: {reason}")
 
     def prepare_fingerprints(self, db: sqlite3.Connection, item: Cid) -> TransactionStep:

@@ -2,7 +2,7 @@
 
 import asyncio
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -15,13 +15,16 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, note_suffixes
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
 from pknd.formats.capture.files.reading import capture_file, utf8_file_name
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.facts import Facts, covered_picture_warnings
 from pknd.formats.media.pages.converter import (
     MAX_FILE_BYTES,
@@ -39,16 +42,18 @@ from pknd.items.editing.attaching import AttachmentService
 from pknd.items.editing.file_merges import merge_with_edits
 from pknd.items.links.resolved import Links, links_in
 from pknd.items.links.targets import aliases_of, hrefs_of
+from pknd.items.links.titles import TitleResolver, link_origin_of
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.preconditions import same_heads
 from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.items.publishing.typed_folders import checked_optional_folder
 from pknd.items.publishing.uploads import safe_file_name
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.references import find_item, find_with_state
 from pknd.items.sources.converted_files import is_converted
-from pknd.items.sources.file_versions import with_source_hash
+from pknd.items.sources.file_versions import stable_source_hash, with_source_hash
 from pknd.items.sources.files import snapshot_file
 from pknd.items.sources.publish import (
     PublishInput,
@@ -56,18 +61,23 @@ from pknd.items.sources.publish import (
     apply_request_fields,
     plan_publication,
 )
+from pknd.items.versions.editors import controls_item
+from pknd.items.versions.successors import find_replaced_ids
 from pknd.social.circles.members.offered_teams import check_team_offer
 from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.other_writers import OtherWriters
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
 from pknd.storage.store.sources.canonical_paths import canonical_path
+from pknd.storage.store.sources.source_files import sources_of
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
 _FETCH_SECONDS = 30.0
+_STAYS_BESIDE_PAGE = "the file stays beside the page, since only its owner or an admin can replace it"
 
 
 @value_class
@@ -193,10 +203,19 @@ class DocumentConverter:
     async def convert_stored_file(self, ref: str, link_targets: Mapping[str, str]) -> ConversionResult:
         """Convert the stored file `ref` into a page, and publish the page for the file's readers.
 
+        The page is the file's next version, so that links and comments stay with it. An attachment, or a
+        file that the user may not replace, gets a separate page.
+
         If the file was converted before, return the existing page instead. `link_targets` maps each link in
         the file to the id of the item that the link points to.
         """
-        file, state = await self._env.store.read(lambda db: find_with_state(db, ref))
+        store = self._env.store
+        people = self._publisher.people
+        file, state = await store.read(lambda db: find_with_state(db, ref))
+        if state.kind == Kind.PAGE and (
+            current := await store.read(partial(current_version, item=state.item))
+        ):
+            return ConversionResult(current.record, is_unchanged=True)
         record = file.record
         item = body_of(file.record)
         name = safe_file_name(item.name or "")
@@ -206,11 +225,9 @@ class DocumentConverter:
             or item.payload.size > MAX_FILE_BYTES
         ):
             raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
-        if not self._may_convert(record.audience, is_own=record.author == self._publisher.people.me):
+        if not self._may_convert(record.audience, is_own=record.author == people.me):
             raise DomainError(ErrorCode.NOT_YOURS, "you cannot write for the readers of this file")
-        if (
-            existing_page := await self._env.store.read(partial(_find_converted_page, file=file))
-        ) is not None:
+        if (existing_page := await store.read(partial(_find_converted_page, file=file))) is not None:
             return ConversionResult(
                 existing_page, ("this page was made from the file before",), is_unchanged=True
             )
@@ -220,18 +237,38 @@ class DocumentConverter:
             await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
             if (page := await asyncio.to_thread(self._convert_file, path)) is None:
                 raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
+            return await self._publish_stored_page(file, state, page, path, link_targets)
+
+    async def _publish_stored_page(
+        self,
+        file: StoredRecord,
+        state: ItemState,
+        page: ConvertedPage,
+        path: Path,
+        link_targets: Mapping[str, str],
+    ) -> ConversionResult:
+        store = self._env.store
+        record = file.record
+        item = body_of(record)
         title = page.parsed.title if item.title == item.name else item.title
         parsed = replace(page.parsed, kind=Kind.PAGE, title=title, tags=item.tags)
-        draft = UnsignedVersion(
-            parsed,
-            record.audience or PUBLIC,
+        known_items = await store.read(partial(_resolve_links, file=record, hrefs=hrefs_of(parsed)))
+        known_items |= {href: parse_cid(item_id) for href, item_id in link_targets.items()}
+        warnings: tuple[str, ...] = ()
+        if controls_item(state, self._publisher.people) and not state.is_attached:
+            draft = await store.read(lambda db: _draft_as_page(db, state, record, page, parsed))
+        else:
+            draft = UnsignedVersion(parsed, record.audience or PUBLIC)
+            known_items[quote(page.original or "")] = record.item_id
+            warnings = () if state.is_attached else (_STAYS_BESIDE_PAGE,)
+        draft = replace(
+            draft.with_fields(path=state.path),
             origin=ContentOrigin.REPEATED,
             copied_from=(record.id,),
-            preconditions=(same_heads(state),),
-        ).with_fields(path=state.path)
-        known_items = {href: parse_cid(item_id) for href, item_id in link_targets.items()}
-        known_items[quote(page.original or "")] = record.item_id
-        return ConversionResult(*await self._publish(draft, page, path, known_items))
+            preconditions=(*draft.preconditions, same_heads(state)),
+        )
+        new_record, notes = await self._publish(draft, page, path, known_items)
+        return ConversionResult(new_record, (*notes, *warnings))
 
     def _convert_file(self, path: Path) -> ConvertedPage | None:
         syntax = detect_syntax(path)
@@ -258,7 +295,9 @@ class DocumentConverter:
                     continue
                 if name in files:
                     await asyncio.to_thread(path.write_bytes, page.pictures[name])
-                request = PublishRequest(path=str(path), audience=draft.audience, widen=True)
+                request = PublishRequest(
+                    path=str(path), audience=draft.audience, widen=True, folder=draft.fields.path
+                )
                 try:
                     # The check of the page covers the file that it was made from.
                     uploads[quote(name)] = await self._attachment_service.prepare_upload(
@@ -275,6 +314,34 @@ class DocumentConverter:
             await upload.publish()
         notes += (warning for upload in uploads.values() for warning in upload.warnings)
         return signed_draft.record, tuple(dict.fromkeys(notes))
+
+
+def _draft_as_page(
+    db: sqlite3.Connection, state: ItemState, file: Record, page: ConvertedPage, parsed: ParsedContent
+) -> UnsignedVersion:
+    """Draft the version that turns a file into a page, so that later imports of the file update it."""
+    draft = draft_next_version(state, file, parsed, find_replaced_ids(db, state.heads))
+    for source in sources_of(db, state.item)[:1]:
+        draft = replace(draft, source=snapshot_file(source.path, page.parsed, aliases_of(page.parsed)))
+    return draft.with_fields(source=stable_source_hash(db, state, file, parsed.name))
+
+
+def _resolve_links(db: sqlite3.Connection, file: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
+    """Find the items for the same readers to which a document's links lead from its folder."""
+    origin = link_origin_of(db, file)
+    # The links were written for the folder that the file came in, and it may have been moved since.
+    first_version = get_record(db, file.item_id)
+    first_folder = body_of(file if first_version is None else first_version.record).path
+    resolvers = [TitleResolver(db, replace(origin, folder=first_folder or TOP)), TitleResolver(db, origin)]
+    targets = {}
+    for href in hrefs:
+        matches = filter(None, (resolver.find(href.replace("\\", "/")) for resolver in resolvers))
+        match = next((match for match in matches if match.audience == origin.audience), None)
+        if match and (target := current_version(db, match.item)):
+            # A link to a converted document means its page, and not the attached original.
+            page = _find_converted_page(db, target) if state_of(db, match.item).is_attached else None
+            targets[href] = match.item if page is None else page.item_id
+    return targets
 
 
 def _find_uploaded_pictures(

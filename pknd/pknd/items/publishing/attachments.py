@@ -6,7 +6,7 @@ from dataclasses import replace
 from types import MappingProxyType
 
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.file_formats import NOTE_SUFFIXES, document_format
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
@@ -45,6 +45,11 @@ def is_note_name(path: str) -> bool:
     return name.endswith(MARKUP_SUFFIXES) and not name.endswith(MARKDOWN_DRAWING_SUFFIX)
 
 
+def is_document_or_text(media_type: str, name: str | None) -> bool:
+    """Tell whether people read a file by itself, so that a mere link does not make it an attachment."""
+    return media_type.startswith("text/") or document_format(media_type, name) is not None
+
+
 @value_class
 class AttachmentPlan:
     """Plan for an attached file whose note is being deleted.
@@ -60,6 +65,7 @@ class AttachmentPlan:
     deleted_pages: frozenset[Cid] = frozenset()  # the deleted items that show it
     preconditions: tuple[Precondition, ...] = ()
     to_trash: bool = False  # the file is deleted, but an item in the user's trash still needs it
+    is_spared: bool = False  # no note links to the file any more, but it stands in a folder
 
     @property
     def audience(self) -> str:
@@ -74,12 +80,14 @@ def plan_attachments(
     copy_audiences: Mapping[bytes, str] = MappingProxyType({}),
     *,
     trashed: Collection[Cid] = (),
+    keeps_documents: bool = False,
 ) -> list[AttachmentPlan]:
     """Decide what happens to the attachments of deleted (`retracted`) items, and to their attachments.
 
-    `trashed` are those of them that go into the user's trash.
+    `trashed` are those of them that go into the user's trash. With `keeps_documents`, a document that stands
+    in its own folder is not deleted.
 
-    The two arguments before it are for an audience change, which replaces an item by a copy. `ending` are the
+    The two other arguments are for an audience change, which replaces an item by a copy. `ending` are the
     old items that are replaced without being retracted. The copy is not stored yet, so `copy_audiences` maps
     each file that the copy embeds to the copy's audience.
     """
@@ -108,6 +116,9 @@ def plan_attachments(
                 {copy_audiences[cid]} if cid in copy_audiences else set()
             )
             new_audience = narrow_audience(audience, note_audiences, people) if note_audiences else None
+            is_spared = new_audience is None and keeps_documents and is_listed_document(db, cid, item)
+            if is_spared:
+                new_audience = audience
             pages = frozenset(
                 {own_versions[0].item_id, *(note.record.item_id for note in linking_notes)} & deleted
             )
@@ -125,6 +136,7 @@ def plan_attachments(
                 deleted_pages=pages,
                 preconditions=preconditions,
                 to_trash=to_trash,
+                is_spared=is_spared,
             )
             if new_audience is None:
                 deleted.add(cid)
@@ -268,6 +280,14 @@ def _find_head(db: sqlite3.Connection, file: Cid, excluded: Collection[Cid]) -> 
     state = state_of(db, current_item_id(db, file))
     is_found = state.item not in excluded and _is_trashed_along(state)
     return current_version(db, state.item) if is_found else None
+
+
+def is_listed_document(db: sqlite3.Connection, file: Cid, item: Item) -> bool:
+    """Tell whether a file is a document or text that is no attachment, although notes may link to it."""
+    state = state_of(db, file)
+    if item.payload is None or state.is_attached or _is_trashed_along(state):
+        return False
+    return is_document_or_text(item.payload.type, item.name)
 
 
 def _was_attached_to(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:

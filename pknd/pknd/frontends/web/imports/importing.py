@@ -20,6 +20,7 @@ from pknd.frontends.web.imports import folder_readers
 from pknd.frontends.web.imports.sources import ticked_consents
 from pknd.frontends.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.frontends.web.routing import WebRoute, get, post
+from pknd.importing.uploaded_documents import is_word_file
 from pknd.items.publishing.typed_folders import checked_optional_folder
 from pknd.items.publishing.uploads import is_empty_file
 from pknd.social.circles.members.offered_teams import list_offered_teams
@@ -90,8 +91,10 @@ async def _receive_upload(request: web.Request) -> web.StreamResponse:
         folder_names=True,
         unshown=(),
         own_place=True,
+        documents=True,
     )
     key = await uploads.add(upload := Upload(folder, import_request, tree.circle))
+    upload.has_documents = await asyncio.to_thread(lambda: any(map(is_word_file, folder.rglob("*"))))
     upload.lacks_hidden_files = bool(top_level_folders) and _is_webkit(request.headers.get("User-Agent", ""))
     if item is not None and not top_level_folders and len(top_level_paths) == 1:
         upload.item = item.item
@@ -192,6 +195,8 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
             former_addresses=former_addresses,
             pages=True if form_field(fields, "convert") else None,
         )
+        if "asks_documents" in fields:
+            import_request = replace(import_request, documents="documents" in fields)
         audience = form_field(fields, "to")
         offered_audiences = (*AUDIENCES, *list_offered_teams(context.social.people.view))
         if upload.circle is None and (audience in offered_audiences or "to_person" in fields):
@@ -203,6 +208,7 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
             and import_request.folder == planned_request.folder
             and import_request.audience == planned_request.audience
             and import_request.pages == planned_request.pages
+            and import_request.documents == planned_request.documents
         ):
             continues = form_field(fields, "continue") == "yes"
             widen = bool(form_field(fields, "widen"))

@@ -56,6 +56,8 @@ class Upload:
     """The existing item whose next version the only uploaded file is to become, or None for an import."""
     lacks_hidden_files: bool = False
     """Whether the browser omits hidden files (names that begin with a dot) from an uploaded folder."""
+    has_documents: bool = False
+    """Whether it has docx, odt or rtf files."""
     was_replanned: bool = False
     """Whether the user got a new plan in place of the import, because they changed folder or readers."""
     has_new_folder_name: bool = False

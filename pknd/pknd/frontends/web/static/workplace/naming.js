@@ -23,6 +23,7 @@ onView((signal) => {
   if (!(replan instanceof HTMLButtonElement)) return;
   let timer = 0;
   signal.addEventListener("abort", () => clearTimeout(timer));
+  replan.form?.querySelector("[name=documents]")?.addEventListener("change", () => replan.click());
   replan.form?.querySelector(".readers-choice")?.addEventListener("change", ({ target }) => {
     clearTimeout(timer);
     replan.form?.querySelector("button[value=import]")?.setAttribute("hidden", "");

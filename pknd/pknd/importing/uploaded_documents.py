@@ -1,0 +1,62 @@
+"""The choice of the uploaded documents that become pages. An upload has no earlier path that would tell."""
+
+import sqlite3
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+
+from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, suffix_of
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.paths import TOP, UNFIT, typed_path
+from pkn_protocol.records.rosters import name_in
+from pknd.formats.media.pages.converter import page_name
+from pknd.importing.job import ImportJob
+from pknd.items.sources.circle_items import match_files
+from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.lookup import get_record, stored_versions
+
+
+def is_word_file(path: Path) -> bool:
+    return suffix_of(path.name) in WORD_PROCESSOR_SUFFIXES
+
+
+def choose_documents(db: sqlite3.Connection, job: ImportJob, paths: Sequence[Path]) -> dict[Path, bool]:
+    """Say for each uploaded docx, odt and rtf file whether it is converted.
+
+    The user chooses only for new ones. The others stay what they are, so that none is doubled.
+    """
+    request = job.request
+    if request.documents is None or request.audience is None:
+        return {}
+    documents = dict(enumerate(filter(is_word_file, paths)))
+    roots = set(job.roots)
+
+    def find_folder(path: Path) -> str:
+        root = next((folder for folder in path.parents if folder in roots), path.parent)
+        names = (UNFIT.sub("-", name) for name in path.parent.relative_to(root).parts)
+        return typed_path("/".join((request.folder or TOP, *names))) or TOP
+
+    folders = {number: find_folder(path) for number, path in documents.items()}
+    as_files = {number: (folders[number], path.name) for number, path in documents.items()}
+    as_pages = {number: (folders[number], page_name(path)) for number, path in documents.items()}
+    files = match_files(db, request.audience, as_files)
+    pages = match_files(db, request.audience, as_pages)
+    # The next upload could not tell two pages of one name apart.
+    page_paths = Counter(path.with_suffix("") for path in paths if is_word_file(path) or path.suffix == ".md")
+    converts_new = request.documents and name_in(request.audience) is not None
+
+    def is_converted(number: int, path: Path) -> bool:
+        if page_paths[path.with_suffix("")] > 1:
+            return False
+        if number in pages:
+            return _has_linked_to(db, pages[number], path.name)
+        return converts_new and number not in files
+
+    return {path: is_converted(number, path) for number, path in documents.items()}
+
+
+def _has_linked_to(db: sqlite3.Connection, page: Cid, name: str) -> bool:
+    """Tell whether any version of a page links to a file of this name, as a converted one does."""
+    linked = {cid for version in stored_versions(db, page) for cid in linked_ids(db, version.record)}
+    return any(body_of(file.record).name == name for cid in linked if (file := get_record(db, cid)))
