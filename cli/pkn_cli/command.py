@@ -50,7 +50,7 @@ def _resolve_item(context: click.Context, _: click.Parameter | None, typed: str 
     if context.params.get("create") is True:
         return typed  # It is a title, which must not become the path of a file that has that name.
     if app is None or typed is None or not is_line_number(typed):
-        is_file = typed and os.path.isfile(typed)  # noqa: PTH113 - this one never raises
+        is_file = typed and os.path.isfile(typed)  # noqa: PTH113
         return _title_or_path(app, typed) if app and typed and is_file else typed and without_address(typed)
     context.meta[TYPED_LINE_NUMBER] = True
     return item_at_line(app.home, typed)

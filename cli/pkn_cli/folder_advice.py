@@ -16,7 +16,7 @@ def advising_folder_move(item: str, audience: str) -> Iterator[None]:
         yield
     except Failure as failure:
         is_unknown = failure.code in ("no-such-item", "bad-reference")
-        if not (is_unknown and (item.endswith("/") or os.path.isdir(item))):  # noqa: PTH112 - never raises
+        if not (is_unknown and (item.endswith("/") or os.path.isdir(item))):  # noqa: PTH112
             raise
         command = typed("move {} --to {}", f"{item.rstrip('/')}/", on_one_line(audience))
         hint = f"to give the folder other readers: {command}"

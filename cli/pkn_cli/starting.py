@@ -19,7 +19,7 @@ from pkn_cli.service.calls import run_manager
 from pkn_cli.service.manager import ServiceManager, daemon_command, errors_file, installed_service
 from pkn_client.process import find_daemon_pid
 from pkn_protocol.control.status import SHUT_DOWN, UPGRADE_FILE, Stopping
-from pkn_system import system
+from pkn_system import presence, system
 from pkn_system.home import SOCKET_CHECK_SECONDS, TRACE_FILE_NAME, has_temporary_folder
 
 # Time for a cold disk, or for one step of an upgrade. A normal start takes less than a second.
@@ -154,7 +154,7 @@ def check_started_release(status: JsonObject) -> None:
 def is_new_home(home: Path) -> bool:
     """Tell whether the home folder is unused: it has no identity, and no user name in its settings."""
     identity_files = ("keys/device.key", "keys/author.key", "keys/author.pub", "pkn.db")
-    if any((home / name).exists() for name in identity_files):
+    if any(presence.exists(home / name) for name in identity_files):
         # If one of the keys is lost, the daemon says so.
         return False
     import tomllib
@@ -353,7 +353,7 @@ def stop_daemon(app: App) -> Stopping | None:
 def _ask_to_stop(app: App) -> Stopping:
     """Ask the daemon to shut down. If it has lost its socket file, give it time to make a new one."""
     deadline = time.monotonic() + SOCKET_CHECK_SECONDS + 1  # noqa: TID251
-    while (app.home / TRACE_FILE_NAME).exists() and time.monotonic() < deadline:  # noqa: TID251
+    while presence.exists(app.home / TRACE_FILE_NAME) and time.monotonic() < deadline:  # noqa: TID251
         with suppress(Starting):
             return app.client.call(SHUT_DOWN)
         time.sleep(_POLL_SECONDS)

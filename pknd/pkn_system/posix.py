@@ -217,7 +217,7 @@ class Posix(System):
 
         # As git does it. A program's path with spaces needs no quotes.
         command = [editor, str(path)]
-        if not os.path.isfile(editor):  # noqa: PTH113 - this one never raises
+        if not os.path.isfile(editor):  # noqa: PTH113
             # The shell must outlive Ctrl-C to report the editor's status. The editor inherits no trap.
             command = ["/bin/sh", "-c", f'trap : INT QUIT; {editor} "$@"', editor, str(path)]
         with ExitStack() as stack:

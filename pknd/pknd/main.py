@@ -14,7 +14,7 @@ from pathlib import Path
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
-from pkn_system import system
+from pkn_system import presence, system
 from pkn_system.home import (
     FAILURE_FILE_NAME,
     MOVE_HOME_HINT,
@@ -173,7 +173,7 @@ def _recover_keys(home: Home, seed: bytes, *, new_key: bool) -> None:
     from pknd.storage.keys.secrets import recover_keys
     from pknd.storage.store.engine.database import read_database_owner
 
-    has_database = home.database.exists()
+    has_database = presence.exists(home.database)
     owner = read_database_owner(home.database) if has_database else None
     recover_keys(
         home.keys, seed, random_bytes=machine.random_bytes, in_use=has_database, owner=owner, new_key=new_key

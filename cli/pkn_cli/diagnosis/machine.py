@@ -14,7 +14,7 @@ from pkn_cli.output.command_hints import mark_unbreakable, shell_command, typed
 from pkn_cli.service.manager import errors_file, installed_service, system_unit_of
 from pkn_cli.service.ownership import can_take_over, renew_unit_command, take_over_command, unit_state
 from pkn_client.process import find_daemon_pid
-from pkn_system import system
+from pkn_system import presence, system
 from pkn_system.home import (
     FAILURE_FILE_NAME,
     MIN_FREE_BYTES,
@@ -64,7 +64,11 @@ def check_disk(home: Path) -> Finding:
 def check_keys(home: Path) -> Finding:
     """Check that the keys are there, and that nobody else can read them."""
     folder = home / "keys"
-    if not (folder / "device.key").exists():
+    try:
+        has_key = presence.exists(folder / "device.key")
+    except OSError as error:
+        return Finding("keys", f"{folder} cannot be read: {error.strerror}", "check its owner")
+    if not has_key:
         return Finding(
             "keys",
             f"the key of this device is not in {folder}",
@@ -154,12 +158,12 @@ def check_editor() -> Finding:
         / "static"
         / "built"
     )
-    if (build_folder / "editor.js").is_file():
+    if presence.is_file(build_folder / "editor.js"):
         return Finding("editor", "the visual editor is installed")
     reason_file = build_folder / "missing.txt"
     reason = (
         reason_file.read_text("utf-8")
-        if reason_file.is_file()
+        if presence.is_file(reason_file)
         else "`make editor` has not run in this checkout"
     )
     # No fault, since all else works: scripts read the exit status.

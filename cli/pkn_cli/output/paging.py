@@ -79,7 +79,7 @@ def _page(lines: Iterable[str], *, color: bool | None = None) -> None:
 def _pager_command() -> str:
     """Return PAGER for click, which only splits it into words. Other syntax gets a shell, as in EDITOR."""
     pager = os.environ.get("PAGER", "")
-    if os.path.isfile(pager):  # noqa: PTH113 - this one never raises
+    if os.path.isfile(pager):  # noqa: PTH113
         return shlex.join([pager])
     try:
         words = shlex.split(pager)

@@ -95,7 +95,7 @@ class WindowsDesktop(Desktop):
         import signal
         import subprocess
 
-        program = f'"{editor}"' if os.path.isfile(editor) else editor  # noqa: PTH113 - this one never raises
+        program = f'"{editor}"' if os.path.isfile(editor) else editor  # noqa: PTH113
         with ExitStack() as stack:
             streams: dict[str, Any] = {}
             with suppress(OSError):

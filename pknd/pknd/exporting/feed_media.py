@@ -9,6 +9,7 @@ from pkn_protocol.control.work import FileNote
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import BadId, cid_text, parse_cid
 from pkn_protocol.records.model import Record
+from pkn_system import presence
 from pknd.exporting.feed_media_files import (
     MEDIA_FILE_NAME,
     has_content,
@@ -48,7 +49,7 @@ class FeedMediaFolder:
         self._folder: ExportFolder | None = None
         self._names_on_disk: set[str] = set()
         self._current_names: set[str] = set()
-        if self.root.is_dir():
+        if presence.is_dir(self.root):
             self._names_on_disk = {path.name for path in self.root.iterdir()}
             adopt_unlisted_files(store, feed_path, self._open(), self._names_on_disk)
 
@@ -72,7 +73,7 @@ class FeedMediaFolder:
     def needs_file(self, name: str) -> bool:
         """Create the folder, and tell whether it lacks this file."""
         self._open()
-        return not (self.root / name).exists()
+        return not presence.exists(self.root / name)
 
     def keep(self, name: str, version: Record, *, is_new: bool) -> None:
         """Count a file as the content of `version`. `is_new` says that it was written just now."""

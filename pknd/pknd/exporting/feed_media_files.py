@@ -9,6 +9,7 @@ from pkn_protocol.records.ids import Cid, cid_text, did_key, raw_cid
 from pkn_protocol.records.model import Payload, Record
 from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, build_tree, seal_chunk
 from pkn_protocol.records.payload import ManifestEntry as BlockEntry
+from pkn_system import presence
 from pknd.exporting.file_names import portable_name
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_manifest import ManifestEntry
@@ -26,7 +27,7 @@ def media_file_name(version: Record) -> str:
 
 def has_content(path: Path, payload: Payload) -> bool:
     """Tell whether a file has exactly the bytes of a payload."""
-    if not path.is_file() or path.stat().st_size != payload.size:
+    if not presence.is_file(path) or path.stat().st_size != payload.size:
         return False
     key = payload.key
     leaves: list[BlockEntry] = []

@@ -18,7 +18,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportSummary
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import (
     replace_file,
     set_aside,
@@ -74,7 +74,7 @@ class ExportFolder:
         try:
             root.mkdir(parents=True, exist_ok=True)
             (root / _TEMP_FILE_NAME).unlink(missing_ok=True)
-            self._was_interrupted = (root / UNFINISHED_MARK).exists()
+            self._was_interrupted = presence.exists(root / UNFINISHED_MARK)
         except OSError as error:
             raise _write_error(root, error) from error
         root_manifest = _read_manifest(root)
@@ -138,7 +138,7 @@ class ExportFolder:
         No other item may be given one of these paths. The `skipped` ones are not examined.
         """
         paths = (path for path in self._previous_files if path not in skipped)
-        return {path for path in paths if (self.root / path).exists() and self._is_last_copy(path)}
+        return {path for path in paths if presence.exists(self.root / path) and self._is_last_copy(path)}
 
     def has_generated_file(self, path: str) -> bool:
         """Tell whether the previous export wrote this file, and the file belongs to no item.
@@ -208,7 +208,7 @@ class ExportFolder:
             previous_files_on_disk = {
                 path: manifest_entry
                 for path, manifest_entry in self._previous_files.items()
-                if (self.root / path).exists()
+                if presence.exists(self.root / path)
             }
             self._current_files = {
                 path: manifest_entry
@@ -342,7 +342,7 @@ class ExportFolder:
         """Keep the previous export's file at `path`, and tell whether there is such a file."""
         if path in self._previous_files:
             self._current_files[path] = self._previous_files[path]
-        return path in self._previous_files and (self.root / path).exists()
+        return path in self._previous_files and presence.exists(self.root / path)
 
     def finish(self) -> None:
         """Remove the previous export's files that this export did not write or keep. Write the manifests.
@@ -372,7 +372,7 @@ class ExportFolder:
     def _remove_stale_file(self, path: str) -> None:
         target = self.root / path
         if self._crosses_symlink(path):
-            if target.exists():
+            if presence.exists(target):
                 self.keep_previous(path)
                 self.untouched_files.append(FileNote(path, _SYMLINK_MESSAGE))
             return
@@ -420,7 +420,7 @@ class ExportFolder:
             manifest_path = self.root / folder / MANIFEST_NAME
             manifest = ExportManifest(files, () if folder else folders, self._last_copy_checker.exporter)
             data = serialise_manifest(manifest).encode()
-            if not manifest_path.exists() or manifest_path.read_bytes() != data:
+            if not presence.exists(manifest_path) or manifest_path.read_bytes() != data:
                 replace_file(manifest_path, data, part=self.root / _TEMP_FILE_NAME, sync=False)
         (self.root / UNFINISHED_MARK).unlink(missing_ok=True)
 
@@ -444,7 +444,9 @@ class ExportFolder:
 
     def _crosses_symlink(self, path: str) -> bool:
         parts = path.split("/")[:-1]
-        return any(self.root.joinpath(*parts[: index + 1]).is_symlink() for index in range(len(parts)))
+        return any(
+            presence.is_symlink(self.root.joinpath(*parts[: index + 1])) for index in range(len(parts))
+        )
 
 
 @asynccontextmanager

@@ -18,6 +18,7 @@ from pkn_protocol.records.circles import CannotOpen, open_sealed
 from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, is_record_cid, parse_cid
 from pkn_protocol.records.model import Record, Sealed
+from pkn_system import presence
 from pknd.base.disk import FileReplacement
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_manifest import ManifestEntry
@@ -74,7 +75,7 @@ class LastCopyChecker:
         folder.mkdir(mode=0o700, exist_ok=True)
         target = folder / path.name
         numbers = itertools.count(2)
-        while target.exists():
+        while presence.exists(target):
             target = folder / f"{path.stem[:_MAX_STEM_CHARS]}.{next(numbers)}{path.suffix}"
         # The home may be on another disk, and the copy must be safe there before the file goes.
         with open_regular(path) as file, FileReplacement(target, private=True) as replacement:
@@ -109,7 +110,7 @@ class LastCopyChecker:
         names the item that the import has made.
         """
         source = self._env.store.read_blocking(lambda db: source_at(db, path))
-        if source is None or not path.exists():
+        if source is None or not presence.exists(path):
             return manifest_entry
         if not self.is_site_export and self.is_last_copy(path, manifest_entry, rewritten=True):
             manifest_entry = ManifestEntry(
@@ -164,7 +165,7 @@ def _has_lost_earlier_content(
 
 def is_last_copy_bundle(db: sqlite3.Connection, path: Path, *, now: int) -> bool:
     """Tell whether the bundle at `path` has an item or a content that this machine's store lacks."""
-    if not path.exists() or not path.stat().st_size:
+    if not presence.exists(path) or not path.stat().st_size:
         return False
     with open_regular(path) as file:
         try:
@@ -205,7 +206,7 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
 
 def read_own_feed(path: Path) -> bytes:
     """Return the feed at `path` if pkn wrote it, and no bytes otherwise."""
-    if not path.is_file():
+    if not presence.is_file(path):
         return b""
     with open_regular(path) as file:
         head = file.read(_HEAD_BYTES)

@@ -26,6 +26,7 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pkn_protocol.records.model import Record
+from pkn_system import presence
 from pknd.base.disk import (
     FileReplacement,
     replace_file,
@@ -144,7 +145,7 @@ class FeedExport:
         """Keep the file at `path` if it may have something that pkn lacks, and return where it is kept."""
         feed = read_own_feed(path)
         if not feed:
-            is_users_file = path.is_file() and path.stat().st_size > 0
+            is_users_file = presence.is_file(path) and path.stat().st_size > 0
             return set_aside(path) if is_users_file else None
         if not matches_digest(feed) or self._store.read_blocking(
             lambda db: is_last_copy_feed(db, path, feed)
@@ -170,10 +171,10 @@ class FeedExport:
 
 def _find_feed_file(path: Path) -> Path:
     """Return the file that a symbolic link leads to, since that is the one which a server reads."""
-    if not path.is_symlink():
+    if not presence.is_symlink(path):
         return path
     target = Path(os.path.realpath(path))
-    if os.path.lexists(target) and not target.is_file():
+    if presence.entry_exists(target) and not presence.is_file(target):
         raise OSError(errno.EINVAL, "it is a link that leads to no file")
     return target
 
@@ -195,7 +196,7 @@ def _has_other_media_folder(named_path: Path, media_folder: Path) -> bool:
 
 
 def _has_manifest(folder: Path) -> bool:
-    return (folder / MANIFEST_NAME).exists()
+    return presence.exists(folder / MANIFEST_NAME)
 
 
 def _with_media_outcome(summary: ExportedFeed, files: ExportFolder | None) -> ExportedFeed:

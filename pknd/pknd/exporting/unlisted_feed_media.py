@@ -11,6 +11,7 @@ from urllib.parse import quote
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Record
+from pkn_system import presence
 from pknd.exporting.feed_media_files import (
     MEDIA_FILE_NAME,
     NAME_ID_CHARS,
@@ -38,7 +39,7 @@ def adopt_unlisted_files(
     """Count pkn's files in a feed's `folder` among its previous export, by the versions in their names."""
     names_by_stem = defaultdict[str, list[str]](list)
     for name in names_on_disk - folder.previous_files.keys():
-        if MEDIA_FILE_NAME.fullmatch(name) and (folder.root / name).is_file():
+        if MEDIA_FILE_NAME.fullmatch(name) and presence.is_file(folder.root / name):
             names_by_stem[name[:NAME_ID_CHARS]].append(name)
     if not names_by_stem:
         return

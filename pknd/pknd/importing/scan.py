@@ -157,7 +157,7 @@ class WrittenLinks:
     def record_read_error(self, path: Path, cause: OSError | None) -> None:
         may_embed = path.name.lower().endswith(NOTE_SUFFIXES) or is_canvas(path.name)
         # A folder may have notes.
-        if cause and (may_embed or not os.path.isfile(path)):  # noqa: PTH113 - this one never raises
+        if cause and (may_embed or not os.path.isfile(path)):  # noqa: PTH113
             self.read_errors.append(cause)
 
 

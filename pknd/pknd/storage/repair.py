@@ -22,7 +22,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.recovery import TRUSTED
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import dataclass, value_class
-from pkn_system import system
+from pkn_system import presence, system
 from pkn_system.home import home_folder
 from pknd.base import machine  # noqa: TID251 - an entry point
 from pknd.base.advice import with_advice_in_json
@@ -118,9 +118,9 @@ def check(home: Path) -> RepairReport:
         DomainError: the database cannot be read, for a reason other than damage.
     """
     database = home / DATABASE_NAME
-    if (home / REPAIRED_DATABASE_NAME).exists():
+    if presence.exists(home / REPAIRED_DATABASE_NAME):
         return RepairReport(_INTERRUPTED_REPAIR_MESSAGE)
-    return RepairReport(find_database_problem(database) if database.exists() else None)
+    return RepairReport(find_database_problem(database) if presence.exists(database) else None)
 
 
 def repair(home: Path, *, now: int) -> RepairReport:
@@ -160,7 +160,7 @@ def repair(home: Path, *, now: int) -> RepairReport:
             _save_unused_blocks(target, files, saved_folder)
         install_repaired_database(new_database, database)
     except BaseException:
-        if saved_folder is not None and new_database.exists():
+        if saved_folder is not None and presence.exists(new_database):
             shutil.rmtree(saved_folder, ignore_errors=True)
         shutil.rmtree(work_dir, ignore_errors=True)
         raise

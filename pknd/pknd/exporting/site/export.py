@@ -1,7 +1,6 @@
 """Export of public items as a static site."""
 
 import asyncio
-import os
 import sqlite3
 from base64 import b64encode
 from collections.abc import AsyncGenerator, Iterator
@@ -17,6 +16,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_system import presence
 from pknd.base.errors import DomainError
 from pknd.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
 from pknd.exporting.contents import ContentFetcher
@@ -368,7 +368,7 @@ def _find_warnings(
         if is_former_item(db, item):
             yield Notice("it is still on the site, though its file is a draft or has other readers now", step)
     elif not (is_export_entry(source.path) or is_uploaded(source.path)):
-        if not os.path.lexists(source.path):
+        if presence.is_surely_gone(source.path):
             yield Notice("it is still on the site, though its file is gone", step)
         elif source.path.name.lower().endswith(MARKUP_SUFFIXES):
             try:

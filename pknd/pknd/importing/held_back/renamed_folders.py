@@ -3,7 +3,6 @@
 A new folder is that folder if it holds its files at their relative paths. All functions block.
 """
 
-import os
 import sqlite3
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import field
@@ -11,6 +10,7 @@ from functools import cache
 from pathlib import Path
 
 from pkn_protocol.values import dataclass
+from pkn_system import presence
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.importing.file_hashes import hash_file
 from pknd.importing.held_back.held_back_rows import (
@@ -216,7 +216,7 @@ class RenamedFolderSearch:
         if old_folder is None or not _has_current_file(match, held_back):
             return False
         old_paths = (old_folder / file.relative_to(match.folder) for file in match.files)
-        return is_mass_departure(sum(not os.path.lexists(path) for path in old_paths), held_back)
+        return is_mass_departure(sum(presence.is_surely_gone(path) for path in old_paths), held_back)
 
     def _is_renamed(self, match: _Match, held_back: HeldBackFolder, *, has_just_vanished: bool) -> bool:
         # A pull may have added many files, and an older commit may have few.

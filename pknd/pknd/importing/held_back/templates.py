@@ -36,7 +36,7 @@ class TemplateFinder:
         """List the templates and their folders that the vault around `folder` names."""
         if folder not in self._configured_by_folder:
             paths: tuple[Path, ...] = ()
-            if os.path.isdir(folder / ".obsidian"):  # noqa: PTH112 - this one never raises
+            if os.path.isdir(folder / ".obsidian"):  # noqa: PTH112
                 paths = _read_obsidian_settings(folder)
             elif folder != folder.parent:
                 paths = self._configured_paths(folder.parent)

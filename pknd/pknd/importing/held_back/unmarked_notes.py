@@ -1,6 +1,5 @@
 """The limit on files that their own program would not publish, because they lack its mark."""
 
-import os
 import re
 import sqlite3
 from collections.abc import Iterator
@@ -8,6 +7,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+from pkn_system import presence
 from pknd.formats.capture.files.program_rules import SETTINGS_ENTRIES, NoteProgram, read_program_rules
 from pknd.formats.capture.sites.sources import read_site_file
 from pknd.importing.job import ImportJob
@@ -32,8 +32,8 @@ def limit_unmarked_files(
 
     @cache
     def find_program(folder: Path) -> NoteProgram | None:
-        names = [name for name in SETTINGS_ENTRIES if os.path.lexists(folder / name)]
         with suppress(OSError):  # The files below unreadable settings wait.
+            names = [name for name in SETTINGS_ENTRIES if presence.entry_exists(folder / name)]
             for program, rules in read_program_rules(str(folder), names):
                 if rules.needs_mark:
                     return program

@@ -3,10 +3,10 @@
 import os
 import sqlite3
 from collections.abc import Collection, Iterable, Sequence
-from errno import ENAMETOOLONG
 from itertools import chain
 from pathlib import Path
 
+from pkn_system import presence
 from pknd.formats.capture.files.clutter import cloud_placeholder_names, name_behind_placeholder
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.storage.store.sources.source_files import find_vacated_bans, mount_point_mark, source_paths_below
@@ -21,7 +21,10 @@ def find_missing_paths(db: sqlite3.Connection, folder: Path, present: Iterable[s
     return {
         path
         for path in map(Path, map(os.fsdecode, unseen))
-        if all(_is_missing(path.with_name(name)) for name in (path.name, *cloud_placeholder_names(path.name)))
+        if all(
+            presence.is_surely_gone(path.with_name(name))
+            for name in (path.name, *cloud_placeholder_names(path.name))
+        )
     }
 
 
@@ -43,11 +46,3 @@ def find_new_mounts(db: sqlite3.Connection, files: Iterable[Path]) -> list[Path]
 def is_on_absent_drive(db: sqlite3.Connection, file: Path, roots: Collection[Path]) -> bool:
     inner = (folder for folder in file.parents if any(map(folder.is_relative_to, roots)))
     return any(mount_point_mark(folder).exists(db) and not os.path.ismount(folder) for folder in inner)
-
-
-def _is_missing(path: Path) -> bool:
-    try:
-        os.lstat(path)
-    except OSError as error:
-        return isinstance(error, FileNotFoundError | NotADirectoryError) or error.errno == ENAMETOOLONG
-    return False

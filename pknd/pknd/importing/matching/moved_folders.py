@@ -12,6 +12,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
+from pkn_system import presence
 from pknd.importing.file_scanner import RETRACTED
 from pknd.importing.scan import ImportScan, ScannedFile
 from pknd.social.trust.audiences import widens_audience
@@ -57,7 +58,7 @@ def match_moved_folders(
     for scanned in new_files if moves else ():
         path = scanned.file.path
         move, is_certain = next((moves[folder] for folder in path.parents if folder in moves), (None, False))
-        if move is None or os.path.lexists(old_path := move.former_path(path)):
+        if move is None or not presence.is_surely_gone(old_path := move.former_path(path)):
             continue
         if (source := source_at(db, old_path)) is None:
             former_paths.update(_list_former_paths(move, path))
@@ -95,7 +96,7 @@ def _find_folder_moves(
         if move.new in moves or 2 * file_counts[move.new] <= len(old_paths):
             continue
         moved_count = sum(
-            move.new / old_path.relative_to(move.old) in paths and not os.path.lexists(old_path)
+            move.new / old_path.relative_to(move.old) in paths and presence.is_surely_gone(old_path)
             for old_path in map(Path, map(os.fsdecode, old_paths))
         )
         if 2 * moved_count > len(old_paths):
@@ -120,6 +121,6 @@ def _find_namesakes(db: sqlite3.Connection, scan: ImportScan) -> list[FolderMove
 
 def _list_former_paths(move: FolderMove, file: Path) -> Iterator[tuple[Path, Path]]:
     for path in (file, *file.parents):
-        if path == move.new or os.path.lexists(old_path := move.former_path(path)):
+        if path == move.new or not presence.is_surely_gone(old_path := move.former_path(path)):
             return
         yield path, old_path

@@ -1,10 +1,10 @@
 """Recognition of a folder whose readers the user chose under another path. All functions block."""
 
-import os
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
+from pkn_system import presence
 from pknd.importing.folder_choices import FolderChoice
 from pknd.importing.scan import ImportScan
 from pknd.social.trust.audiences import choose_audience
@@ -30,7 +30,7 @@ def carry_over_choices(db: sqlite3.Connection, scan: ImportScan, renamed: Mappin
     for old, new in folder_moves:
         choice = choices.find_at(old)
         # Files that were moved into a known folder do not bring their choice to all of it.
-        if choice and not os.path.lexists(old) and not has_sources_below(db, new):
+        if choice and presence.is_surely_gone(old) and not has_sources_below(db, new):
             candidates.append(choice._replace(folder=new))
     count_before = len(choices.new)
     # Outer folders come first, since they decide what the inner ones would get.

@@ -12,8 +12,8 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from pkn_protocol.file_formats import suffix_of
+from pkn_system import presence
 from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.formats.capture.files.unreadable import file_exists
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_layout
@@ -312,7 +312,7 @@ def _find_site_settings_files(folder: Path) -> set[str]:
 
     This serves for a folder that cannot be listed.
     """
-    return {name for name in FILES_WITH_EXCLUDES if file_exists(folder / name)}
+    return {name for name in FILES_WITH_EXCLUDES if presence.entry_exists(folder / name)}
 
 
 def _has_pages_in(layout: SiteLayout, folder: Path) -> bool:

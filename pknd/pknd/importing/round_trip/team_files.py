@@ -7,6 +7,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.teams.sections import followed_team
+from pkn_system import presence
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.exports.team_index import EXPORTED_AUDIENCE, INDEX_NAME, TeamFile
@@ -130,6 +131,6 @@ def _is_team_export_root(named_path: Path) -> bool:
     An export in a subfolder of the same name counts too, since Windows unpacks a zip that way.
     """
     return any(
-        path.is_file()
+        presence.is_file(path)
         for path in (named_path, named_path / INDEX_NAME, named_path / named_path.name / INDEX_NAME)
     )

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_system import presence
 from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.exports.notion_folders import NOTION_FILE_NAME
 from pknd.importing.other_programs.converted_exports import ConvertedExports
@@ -57,7 +58,7 @@ def find_parts_shared_early(
             is_left_out = any(path in left_out for path in (source.path, *source.path.parents))
             if source.path.is_relative_to(followed_folder) and not (is_chosen or is_left_out):
                 paths.append(source.path)
-    return [path for path in dict.fromkeys(paths) if path.is_file()]
+    return [path for path in dict.fromkeys(paths) if presence.is_file(path)]
 
 
 def match_converted_notion_file(

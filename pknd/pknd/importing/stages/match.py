@@ -13,6 +13,7 @@ from pathlib import Path
 from pkn_protocol.control.work import FailedFile, FileNote
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
+from pkn_system import presence
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_selection import SelectedFiles
 from pknd.importing.held_back.barred_items import find_ignored
@@ -102,7 +103,7 @@ def _match_files(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> Mat
 def _find_missing(db: sqlite3.Connection, job: ImportJob, read: ReadFiles) -> tuple[set[Path], set[bytes]]:
     """Find the missing files of items, and the hashed paths of retracted files that are missing too."""
     if job.selection is not None and job.selection.missing is not None:
-        return {path for path in job.selection.missing if not os.path.lexists(path)}, set()
+        return {path for path in job.selection.missing if presence.is_surely_gone(path)}, set()
     missing: set[Path] = set()
     vacated_bans: set[bytes] = set()
     present = [*read.found.paths, *(file.path for file in read.left_out)]

@@ -134,7 +134,7 @@ def _walk_files(top: Path, errors: list[OSError]) -> Iterator[Path]:
             errors.append(error)
 
     yield top
-    if top.name not in _PROGRAM_FOLDERS and not os.path.isfile(top):  # noqa: PTH113 - this one never raises
+    if top.name not in _PROGRAM_FOLDERS and not os.path.isfile(top):  # noqa: PTH113
         for folder, folders, names in os.walk(top, onerror=on_error):
             folders[:] = [name for name in folders if name not in _PROGRAM_FOLDERS]
             yield from (Path(folder, name) for name in names)

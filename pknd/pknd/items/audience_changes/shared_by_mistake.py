@@ -155,7 +155,7 @@ class SharedByMistake:
         text = f"an earlier pkn shared {count(len(shared), 'file')} of a mail program's store: {titles}{more}"
         state, folder = shared[0]
         advice = Notice("", NextStep(Step.MAKE_PRIVATE, {"item": cid_text(state.item)}))
-        if folder and os.path.isdir(folder):  # noqa: PTH112 - this one never raises
+        if folder and os.path.isdir(folder):  # noqa: PTH112
             advice = Notice("", NextStep(Step.MAKE_FOLDER_PRIVATE, {"folder": folder}))
         return [AlertKind.SHARED_BY_MISTAKE.fault(text, advice)]
 

@@ -11,6 +11,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Share
 from pkn_protocol.records.suggestions import unpack_patch
+from pkn_system import presence
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.audience import describe_guess
 from pknd.formats.capture.files.reading import capture_file, format_path
@@ -127,7 +128,7 @@ class SharingCheck:
     def _apply_rules(self, outgoing: Outgoing, own_file: Path | None = None) -> None:
         """Hold each input of the request, and the record's own file, against each rule."""
         consent = current_consent()
-        inputs = [given for given in consent.inputs if given.path is None or given.path.is_file()]
+        inputs = [given for given in consent.inputs if given.path is None or presence.is_file(given.path)]
         if own_file is not None and all(given.path != own_file for given in inputs):
             inputs.append(Input(WHOLE_TEXT_FIELD, path=own_file))
         # A private record gets no readers, but a mail's source would still tag it and attach files.

@@ -8,6 +8,7 @@ from functools import cache, cached_property
 from itertools import chain, islice
 from pathlib import Path
 
+from pkn_system import presence
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.items.sources.carry_over import published_text
 from pknd.items.sources.files import common_tail_length, is_distinctive, may_have_moved
@@ -54,7 +55,7 @@ def list_vanished_beside(db: sqlite3.Connection, files: Iterable[Path]) -> list[
             continue  # No file of an unreadable folder is certainly missing.
         for name in sorted(known_names - present):
             path = folder / name
-            if present.isdisjoint(cloud_placeholder_names(name)) and not os.path.lexists(path):
+            if present.isdisjoint(cloud_placeholder_names(name)) and presence.is_surely_gone(path):
                 vanished += filter(None, (source_at(db, path), *gone_from(db, path)))
     return vanished
 
@@ -281,4 +282,6 @@ class FileMatcher:
         )
 
     def _is_present(self, source: Source) -> bool:
-        return not self._is_free(source) if is_export_entry(source.path) else os.path.lexists(source.path)
+        return not (
+            self._is_free(source) if is_export_entry(source.path) else presence.is_surely_gone(source.path)
+        )

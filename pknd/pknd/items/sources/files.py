@@ -14,6 +14,7 @@ from pkn_protocol.file_formats import OLD_WORKBOOK, ONCE_PLAIN_TEXT
 from pkn_protocol.pages.history import mergeable_type
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
+from pkn_system import presence
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.storage.store.contents.blocks import is_complete
@@ -114,7 +115,7 @@ def may_have_moved(source: Source, path: Path, matched_paths: Collection[Path]) 
         return False
     if are_distinct_entries(source.path, path):
         return False
-    return not os.path.lexists(source.path) or canonical_path(source.path) == path
+    return presence.is_surely_gone(source.path) or canonical_path(source.path) == path
 
 
 def common_tail_length(left: Path, right: Path) -> int:

@@ -20,6 +20,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
+from pkn_system import presence
 from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
 from pknd.base.version import VERSION, explain_refusal
@@ -83,7 +84,7 @@ def _set_identity_aside(home: Home) -> None:
     """Make room in a home whose identity the installation has made, and the user has never used."""
     # The database goes last, since after an interruption it shows that this work is to be done.
     for path in (home.keys, wal_path(home.database), home.database):
-        if path.exists():
+        if presence.exists(path):
             set_aside(path)
 
 
@@ -113,7 +114,7 @@ class DeviceJoin:
                 refused.
         """
         home = self.home
-        is_new = not self.home.database.exists()
+        is_new = not presence.exists(self.home.database)
         owner = read_author_id(home.keys) or (None if is_new else read_database_owner(home.database) or b"")
         has_other_identity = owner is not None and not self.invitation.is_by(AuthorId(owner))
         if has_other_identity and not is_unused(home.database):

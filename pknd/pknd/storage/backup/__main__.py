@@ -14,7 +14,7 @@ from pathlib import Path
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_system import system
+from pkn_system import presence, system
 from pkn_system.home import home_folder
 from pknd.base import (
     log,
@@ -104,7 +104,7 @@ def _try_backup(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
     if arguments.act == "extract":
         target = Path(arguments.into)
         return extract_note(home, source, arguments.note, target, secret=secret, progress=_ProgressPrinter())
-    is_new_computer = not home.folder.exists()
+    is_new_computer = not presence.exists(home.folder)
     if is_new_computer:
         open_home(home.folder)
     try:
@@ -122,7 +122,7 @@ def _find_last_backup(home: Home) -> str:
     last_backup = read_last_backup(home.folder)
     if not last_backup.file:
         raise DomainError("bad-request", "pkn knows of no backup file", "name the file")
-    if not Path(last_backup.file).exists():
+    if not presence.exists(last_backup.file):
         problem = f"the last backup, {last_backup.file}, is not there"
         raise DomainError("bad-request", problem, "connect its drive, or name another file")
     return last_backup.file

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_system import presence
 from pknd.base.disk import replace_file
 from pknd.storage.backup.contents import Lack, names_of
 from pknd.storage.backup.envelope import BackupDamaged, read_header
@@ -39,7 +40,7 @@ def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback
     That is so for a backup of another identity. It is also so for a backup that was made in the period whose
     changes the last rollback (a restore or repair) undid.
     """
-    if not path.is_file():
+    if not presence.is_file(path):
         return False
     try:
         with path.open("rb") as file:

@@ -21,7 +21,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import FileReplacement, set_aside
 from pknd.base.errors import DomainError
 from pknd.storage.backup.completeness import (
@@ -115,7 +115,7 @@ def make_backup(
     """
     author = read_author_id(home.keys)
     device_key = read_device_key(home.keys)
-    if author is None or device_key is None or not home.database.exists():
+    if author is None or device_key is None or not presence.exists(home.database):
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
@@ -130,8 +130,8 @@ def make_backup(
                 file_bytes = _read_back(replacement, key, progress)
                 lacks = archive.list_lacks()
                 earlier_backup = None
-                if lacks and (mark_incomplete or target.exists()):
-                    earlier_backup = target if target.exists() else None
+                if lacks and (mark_incomplete or presence.exists(target)):
+                    earlier_backup = target if presence.exists(target) else None
                     target = incomplete_backup_path(target)
                 is_unique = may_hold_unique_data(target, author, last_rollback(db), now=now)
                 if is_unique or may_hold_lacking_content(target, home.folder, lacks):
@@ -293,7 +293,7 @@ class _Archive:
         # Streaming keeps memory constant, however large the backup is.
         with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
             for path in (*(home.keys / name for name in KEY_FILES), home.config):
-                if path.exists():
+                if presence.exists(path):
                     _add_to_archive(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
             self._add_file(archive, DATABASE_NAME, self._snapshot_file)
             self._add_blocks(archive)
@@ -350,11 +350,11 @@ def _add_to_archive(archive: tarfile.TarFile, name: str, content: bytes) -> None
 
 def _check_target(target: Path) -> None:
     """Refuse to replace anything but a backup or an empty file."""
-    if target.is_dir():
+    if presence.is_dir(target):
         raise DomainError("bad-request", f"{target} is a folder", "name a file")
-    if target.is_file():
+    if presence.is_file(target):
         with target.open("rb") as file:
             if MAGIC.startswith(file.read(len(MAGIC))):
                 return
-    if target.exists():
+    if presence.exists(target):
         raise DomainError("conflict", f"{target} exists, and is not a backup", "choose another name")

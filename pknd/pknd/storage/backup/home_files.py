@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+from pkn_system import presence
+
 LAST_BACKUP_FILE_NAME = "last-backup.json"
 LACKS_FILE_NAME = "backup-lacks.json"
 """Name of the file that lists what the last backup lacks.
@@ -15,4 +17,4 @@ LAST_COPIES_FOLDER = "last-copies"
 def list_last_copies(home: Path) -> list[Path]:
     """List the files that exports have moved into the home, because the store lacks their content."""
     paths = sorted((home / LAST_COPIES_FOLDER).glob("[!.]*"))
-    return [path for path in paths if path.is_file() and not path.is_symlink()]
+    return [path for path in paths if presence.is_file(path) and not presence.is_symlink(path)]

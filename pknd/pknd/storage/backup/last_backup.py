@@ -11,6 +11,7 @@ from pathlib import Path
 
 from pkn_protocol.control.backups import CLOUD_FOLDER, DOWNLOAD, OTHER_DRIVE, SAME_DISK, CheckedBackup
 from pkn_protocol.values import value_class
+from pkn_system import presence
 from pknd.base.disk import replace_file
 from pknd.storage.backup.contents import is_old_schema
 from pknd.storage.backup.home_files import LAST_BACKUP_FILE_NAME
@@ -103,7 +104,7 @@ def as_it_lies_now(last_backup: LastBackup, home: Path) -> LastBackup:
     noted_places = {Path(backup.file): backup.place for backup in (reach, passed) if backup and backup.file}
 
     def find_place(file: Path) -> tuple[Path, str | None]:
-        if file.exists():
+        if presence.exists(file):
             return file, place_of(file.parent, home)
         is_away = noted_places[file] == OTHER_DRIVE and _is_unmounted(file, last_backup, home)
         return file, OTHER_DRIVE if is_away else None
@@ -119,7 +120,7 @@ def as_it_lies_now(last_backup: LastBackup, home: Path) -> LastBackup:
 
 def _is_unmounted(file: Path, last_backup: LastBackup, home: Path) -> bool:
     if mount_point := last_backup.mount_points.get(str(file)):
-        return not (Path(mount_point).exists() and os.path.ismount(mount_point))
+        return not (presence.exists(mount_point) and os.path.ismount(mount_point))
     # Releases up to 0.14 noted none. What remains of an unmounted drive's path is on the home's disk.
-    remaining_folder = next((folder for folder in file.parents if folder.exists()), home)
+    remaining_folder = next((folder for folder in file.parents if presence.exists(folder)), home)
     return remaining_folder.is_relative_to("/run/media") or place_of(remaining_folder, home) == SAME_DISK

@@ -5,12 +5,11 @@ After a crash, the next start or restore does the remaining steps.
 """
 
 import filecmp
-import os
 import shutil
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import set_aside
 from pknd.storage.backup.home_files import (
     LACKS_FILE_NAME,
@@ -63,7 +62,7 @@ def install_restored_home(home: Path, *, now: int) -> Path | None:
     """
     old_home = stage_restored_home(home, home / UNPACKING_FOLDER, now=now)
     finish_restore(home)
-    return old_home if old_home.exists() else None
+    return old_home if presence.exists(old_home) else None
 
 
 def stage_restored_home(home: Path, restored_home: Path, *, now: int) -> Path:
@@ -72,7 +71,7 @@ def stage_restored_home(home: Path, restored_home: Path, *, now: int) -> Path:
     Return the folder into which the old home will be moved.
     """
     timestamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
-    while (home / f"{OLD_HOME_PREFIX}{timestamp}").exists():
+    while presence.exists(home / f"{OLD_HOME_PREFIX}{timestamp}"):
         timestamp += "+"
     system.sync_path(restored_home)
     system.rename(restored_home, home / f"{_STAGED_HOME_FOLDER_PREFIX}{timestamp}")
@@ -89,7 +88,7 @@ def finish_restore(home: Path) -> None:
 
     Also delete the folders of homes that were only partly unpacked, and those of trials.
     """
-    if (home / UNPACKING_FOLDER).exists():
+    if presence.exists(home / UNPACKING_FOLDER):
         shutil.rmtree(home / UNPACKING_FOLDER)
     for scratch_folder in (*home.glob(f"{SCRATCH_PREFIX}*"), *home.glob(f"backup-*-{_TRIAL_MARK}*")):
         # A file that another program holds open must not prevent the start. The next one tries again.
@@ -101,7 +100,7 @@ def finish_restore(home: Path) -> None:
         )
         system.rename(staged, installing_folder)
         system.sync_path(home)
-    if installing_folder.exists():
+    if presence.exists(installing_folder):
         for entry in sorted(installing_folder.iterdir()):
             # An opened store leaves working files, of which the home has its own.
             if entry.name in HOME_ENTRY_NAMES:
@@ -117,14 +116,14 @@ def _add_last_copies(restored_home: Path, home: Path) -> None:
     for path in list_last_copies(restored_home):
         folder.mkdir(mode=0o700, exist_ok=True)
         target = folder / path.name
-        if target.exists() and not filecmp.cmp(path, target, shallow=False):
+        if presence.exists(target) and not filecmp.cmp(path, target, shallow=False):
             set_aside(target)
         system.rename(path, target)
         system.sync_path(folder)
 
 
 def _move_old_home_aside(home: Path, old_home: Path) -> None:
-    existing_paths = [path for name in HOME_ENTRY_NAMES if os.path.lexists(path := home / name)]
+    existing_paths = [path for name in HOME_ENTRY_NAMES if presence.entry_exists(path := home / name)]
     if existing_paths:
         old_home.mkdir(mode=0o700, exist_ok=True)
         (old_home / REVIEWED_FILE_NAME).touch(mode=0o600)

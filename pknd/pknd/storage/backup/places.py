@@ -14,7 +14,7 @@ from pkn_protocol.amounts import size
 from pkn_protocol.control.backups import CLOUD_FOLDER, MEMORY, OTHER_DRIVE, SAME_DISK
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.clutter import MAILBOX_FOLDER
@@ -78,7 +78,11 @@ def suggest_folders(home: Path) -> list[Suggestion]:
 
     def suggest(root: Path) -> Suggestion | None:
         # A folder with a team's mailbox is shared with that team.
-        if not root.is_dir() or not os.access(root, os.W_OK) or (root / MAILBOX_FOLDER).exists():
+        if (
+            not presence.is_dir(root)
+            or not os.access(root, os.W_OK)
+            or presence.exists(root / MAILBOX_FOLDER)
+        ):
             return None
         folder = root / SUGGESTED_FOLDER_NAME
         if root.name.startswith("GoogleDrive-"):
@@ -144,7 +148,7 @@ def check_drive(folder: Path, earlier_mount_point: str | None) -> None:
 
     `earlier_mount_point` is the one that the folder had at the last backup.
     """
-    if not folder.is_dir():
+    if not presence.is_dir(folder):
         raise DomainError(
             DRIVE_MISSING, f"the folder {folder} is not there", "connect its drive, or make the folder"
         )

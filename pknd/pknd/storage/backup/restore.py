@@ -12,7 +12,7 @@ from pkn_protocol.control.backups import DOWNLOAD, CheckedBackup
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import open_regular
@@ -67,7 +67,7 @@ class RestoreReport:
 
 def has_home_data(home: Home) -> bool:
     """Tell whether a home has a database or keys that a restore would replace."""
-    return home.database.exists() or home.keys.exists()
+    return presence.exists(home.database) or presence.exists(home.keys)
 
 
 def restore(
@@ -197,7 +197,7 @@ def _unpack(stream: DecryptingReader, folder: Path, progress: Callable[[int], No
         path = folder.joinpath(*map(system.allowed_name, name.split("/")))
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         # Two last copies may have names that differ only in case.
-        if name.startswith(f"{LAST_COPIES_FOLDER}/") and path.exists():
+        if name.startswith(f"{LAST_COPIES_FOLDER}/") and presence.exists(path):
             set_aside(path)
         descriptor = system.open_descriptor(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         with os.fdopen(descriptor, "wb") as file:

@@ -18,6 +18,7 @@ from pkn_protocol.control.backups import (
     describe_only_here,
 )
 from pkn_protocol.control.status import Alert
+from pkn_system import presence
 from pknd.base.errors import DomainError
 from pknd.storage.backup.home_files import list_last_copies
 from pknd.storage.backup.last_backup import LastBackup, as_it_lies_now, read_last_backup
@@ -66,7 +67,7 @@ class SafetyReport:
         rollback = store.pause.rollback
         # A link to the folder of blocks may lead to a drive that is only unplugged.
         is_unplugged = await asyncio.to_thread(
-            lambda: self._home.blocks.is_symlink() and not store.files.folder_exists
+            lambda: presence.is_symlink(self._home.blocks) and not store.files.folder_exists
         )
         if rollback is None or rollback.cause not in (RESTORE, RECOVERY) or is_unplugged:
             return

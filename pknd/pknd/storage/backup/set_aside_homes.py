@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recovery import KIND as RECOVERY
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.storage.backup.placement import HOME_ENTRY_NAMES, OLD_HOME_PREFIX, SCRATCH_PREFIX
@@ -72,7 +72,7 @@ _IS_USED = "SELECT 1 FROM block_use WHERE cid = ?1 UNION ALL SELECT 1 FROM kept_
 
 def list_set_aside(home: Path) -> list[Path]:
     folders = (*home.glob(f"{OLD_HOME_PREFIX}*"), *home.glob(f"{DAMAGED_FOLDER_NAME}/*"))
-    return sorted(folder for folder in folders if folder.is_dir())
+    return sorted(folder for folder in folders if presence.is_dir(folder))
 
 
 def remove_secret_copies(home: Path, author: AuthorId) -> list[Path]:
@@ -121,7 +121,7 @@ class SetAsideHomes:
                 f"the earlier data in {folder} stays on this disk, because {reason}"
             )
             for folder, reason in self._reasons_to_stay.items()
-            if await asyncio.to_thread(folder.exists)
+            if await asyncio.to_thread(presence.exists, folder)
         ]
 
     def _settle_secret(self, folders: Sequence[Path], are_words_confirmed: bool) -> list[Path]:
@@ -155,7 +155,7 @@ class SetAsideHomes:
         """Yield the reasons to stay that no waiting can end, the cheapest check first."""
         me = self._env.keys.author
         old_home = Home(folder)
-        if not (folder / REVIEWED_FILE_NAME).exists():
+        if not presence.exists(folder / REVIEWED_FILE_NAME):
             yield "an earlier release of pkn set it aside"
         owner = read_database_owner(old_home.database)
         if owner is None:

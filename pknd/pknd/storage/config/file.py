@@ -12,7 +12,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.reach import TOR_WARNING
 from pkn_protocol.control.status import Alert, Setting, Settings, SettingSource
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
 from pknd.formats.http_client.urls import HIDDEN_PASSWORD, hidden_password_error
@@ -224,7 +224,7 @@ class ConfigFile:
 
 
 def _is_writable(path: Path) -> bool:
-    return os.access(path, os.W_OK) or not path.exists()
+    return os.access(path, os.W_OK) or not presence.exists(path)
 
 
 def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
@@ -237,7 +237,7 @@ def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
     if not _is_writable(path):
         raise ReadOnlySettings(path, key)
     read_config_file(path)  # Refuses a file that was edited into something else, rather than writing over it.
-    document = tomlkit.parse(path.read_text("utf-8-sig")) if path.exists() else tomlkit.document()
+    document = tomlkit.parse(path.read_text("utf-8-sig")) if presence.exists(path) else tomlkit.document()
     if value is None:
         document.pop(key, None)
     else:
@@ -252,7 +252,7 @@ def _store_file(path: Path, data: bytes) -> None:
         replace_file(path, data, private=True)
     except OSError as error:
         # A container mounts the file alone, or its folder is read-only. It can then only be overwritten.
-        if error.errno not in (errno.EBUSY, errno.EROFS, errno.EACCES) or not path.exists():
+        if error.errno not in (errno.EBUSY, errno.EROFS, errno.EACCES) or not presence.exists(path):
             raise
         with path.open("r+b") as file:
             file.write(data)

@@ -8,7 +8,7 @@ import shutil
 from hashlib import sha256
 from pathlib import Path
 
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import replace_file
 
 _CONSENT_FILE_NAME = "computer"
@@ -25,7 +25,7 @@ def record_consent(tor_folder: Path) -> None:
     """Allow Tor on this computer. A folder from another one is emptied, so that no two share an onion."""
     if has_consent(tor_folder):
         return
-    if tor_folder.exists():
+    if presence.exists(tor_folder):
         shutil.rmtree(tor_folder)
     tor_folder.mkdir(mode=0o700)
     replace_file(tor_folder / _CONSENT_FILE_NAME, _computer_digest(), private=True)

@@ -6,6 +6,7 @@ from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, Record
+from pkn_system import presence
 from pknd.storage.keys.secrets import write_private
 
 _FILE_NAME = "device.record"
@@ -14,7 +15,7 @@ _FILE_NAME = "device.record"
 def save_device_record(folder: Path, block: bytes) -> None:
     """Write the device record beside the keys, unless the same record is already there."""
     path = folder / _FILE_NAME
-    if not path.exists() or path.read_bytes() != block:
+    if not presence.exists(path) or path.read_bytes() != block:
         write_private(path, block)
 
 

@@ -12,7 +12,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
 
@@ -71,8 +71,8 @@ def open_keys(
     secret, public, device = (
         folder / name for name in (_AUTHOR_SECRET_FILE, _AUTHOR_PUBLIC_FILE, _DEVICE_SECRET_FILE)
     )
-    existing_names = [path.name for path in (secret, public, device) if path.exists()]
-    if in_use and not (secret.exists() or public.exists()):
+    existing_names = [path.name for path in (secret, public, device) if presence.exists(path)]
+    if in_use and not (presence.exists(secret) or presence.exists(public)):
         raise KeysUnusable(
             f"the keys of this home are missing in {folder}",
             Notice(
@@ -90,13 +90,13 @@ def open_keys(
     if existing_names == [_DEVICE_SECRET_FILE]:
         # The first start ended before the author key was written; nothing was signed with this device key.
         _write_key(secret, random_bytes(SEED_BYTES))
-    if not device.exists():
+    if not presence.exists(device):
         raise KeysUnusable(
             f"{device} is missing beside the author's key",
             "restore the keys folder from a backup of the home",
         )
-    author = Ed25519Key.from_seed(_read_key(secret)) if secret.exists() else None
-    if author is not None and not public.exists():
+    author = Ed25519Key.from_seed(_read_key(secret)) if presence.exists(secret) else None
+    if author is not None and not presence.exists(public):
         _write_key(public, author.public)
     stored_public_key = _read_key(public)
     if author is not None and author.public != stored_public_key:
@@ -133,9 +133,9 @@ def recover_keys(
             f"these words belong to another person than the home {folder.parent}",
             "name another home with --home",
         )
-    has_secret = (folder / _AUTHOR_SECRET_FILE).exists() or not is_recovering(folder)
+    has_secret = presence.exists(folder / _AUTHOR_SECRET_FILE) or not is_recovering(folder)
     has_keys = has_secret and all(
-        (folder / name).exists() for name in (_DEVICE_SECRET_FILE, _AUTHOR_PUBLIC_FILE)
+        presence.exists(folder / name) for name in (_DEVICE_SECRET_FILE, _AUTHOR_PUBLIC_FILE)
     )
     if in_use and ((has_keys and not new_key) or home_author is None):
         raise KeysUnusable(
@@ -146,7 +146,7 @@ def recover_keys(
     # Write the secret last. A home without it reports what is missing, and the words can be given again.
     _write_key(folder / _AUTHOR_PUBLIC_FILE, public_key)
     (folder / _RECOVERY_MARKER_FILE).touch(mode=0o600)
-    if new_key or not (folder / _DEVICE_SECRET_FILE).exists():
+    if new_key or not presence.exists(folder / _DEVICE_SECRET_FILE):
         _write_key(folder / _DEVICE_SECRET_FILE, random_bytes(SEED_BYTES))
     _write_key(folder / _AUTHOR_SECRET_FILE, seed)
 
@@ -156,7 +156,7 @@ def read_joining_seed(folder: Path) -> bytes | None:
 
     Such a seed is left when this device asked to become one of a person's devices and got no answer.
     """
-    return _read_key(folder / _JOINING_SEED_FILE) if (folder / _JOINING_SEED_FILE).exists() else None
+    return _read_key(folder / _JOINING_SEED_FILE) if presence.exists(folder / _JOINING_SEED_FILE) else None
 
 
 def save_joining_seed(folder: Path, seed: bytes | None) -> None:
@@ -184,7 +184,7 @@ def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None
 
 def is_recovering(folder: Path) -> bool:
     """Tell whether a recovery is under way: `recover_keys` has run, and `end_recovery` has not yet."""
-    return (folder / _RECOVERY_MARKER_FILE).exists()
+    return presence.exists(folder / _RECOVERY_MARKER_FILE)
 
 
 def end_recovery(folder: Path) -> None:
@@ -192,7 +192,7 @@ def end_recovery(folder: Path) -> None:
 
     The author's secret key is deleted from the disk again, since the user has the recovery words on paper.
     """
-    if (folder / _AUTHOR_SECRET_FILE).exists():
+    if presence.exists(folder / _AUTHOR_SECRET_FILE):
         remove_author_secret(folder)
     (folder / _RECOVERY_MARKER_FILE).unlink(missing_ok=True)
     system.sync_path(folder)
@@ -200,7 +200,7 @@ def end_recovery(folder: Path) -> None:
 
 def read_author_id(folder: Path) -> AuthorId | None:
     """Return the id of the person whose keys are in a folder, or None."""
-    if (folder / _AUTHOR_PUBLIC_FILE).exists():
+    if presence.exists(folder / _AUTHOR_PUBLIC_FILE):
         return AuthorId(_read_key(folder / _AUTHOR_PUBLIC_FILE))
     seed = read_author_seed(folder)
     return None if seed is None else AuthorId(Ed25519Key.from_seed(seed).public)
@@ -234,22 +234,22 @@ def has_secret_of(folder: Path, author: AuthorId) -> bool:
 
 
 def has_author_secret(folder: Path) -> bool:
-    return (folder / _AUTHOR_SECRET_FILE).exists()
+    return presence.exists(folder / _AUTHOR_SECRET_FILE)
 
 
 def read_author_seed(folder: Path) -> bytes | None:
     """Read the author's secret seed, or return None if it is not on this machine."""
     path = folder / _AUTHOR_SECRET_FILE
-    return _read_key(path) if path.exists() else None
+    return _read_key(path) if presence.exists(path) else None
 
 
 def read_device_key(folder: Path) -> Ed25519Key | None:
     path = folder / _DEVICE_SECRET_FILE
-    return Ed25519Key.from_seed(_read_key(path)) if path.exists() else None
+    return Ed25519Key.from_seed(_read_key(path)) if presence.exists(path) else None
 
 
 def has_backup_passphrase(folder: Path) -> bool:
-    return (folder / _PASSPHRASE_FILE).exists()
+    return presence.exists(folder / _PASSPHRASE_FILE)
 
 
 def read_backup_passphrase(folder: Path) -> tuple[bytes, bytes] | None:

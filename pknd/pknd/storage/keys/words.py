@@ -15,6 +15,7 @@ from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.backups import WORDS_CONFIRMED, WORDS_SHOWN, WORDS_UNKNOWN, WORDS_UNSEEN
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
+from pkn_system import presence
 from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
 from pknd.storage.keys.secrets import has_author_secret, has_backup_passphrase, is_recovering, read_author_id
@@ -139,7 +140,7 @@ def words_state(home: Path, keys: Path, facts: Collection[str] = ()) -> str:
 
 def _was_shown_here(home: Path, keys: Path) -> bool:
     marker = home / WORDS_SHOWN_FILE
-    if not marker.exists():
+    if not presence.exists(marker):
         return False
     # Releases up to 0.12 left the file behind when another identity replaced the home's.
     shown_at = datetime.fromtimestamp(marker.stat().st_mtime, UTC)

@@ -12,7 +12,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import HIDDEN
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import value_class
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.formats.capture.files.clutter import (
     BACKUP_MAGIC,
     CONFLICT_COPY_REASON,
@@ -125,7 +125,7 @@ def walk(
             # Among several roots, the mailbox came from a shell's `*`, so it is skipped silently.
             if len(roots) == 1:
                 yield FoundFile(absolute, absolute.parent, refusal)
-        elif os.path.isdir(absolute):  # noqa: PTH112 - this one never raises
+        elif os.path.isdir(absolute):  # noqa: PTH112
             walker = _FolderWalker(
                 absolute.resolve(), seen_paths, named_paths, include_all, included_paths, known_files
             )
@@ -150,7 +150,7 @@ def walk(
         elif str(absolute) not in seen_paths:
             seen_paths.add(str(absolute))
             try:
-                is_checked = not include_all and absolute not in included_paths and absolute.is_file()
+                is_checked = not include_all and absolute not in included_paths and presence.is_file(absolute)
                 secret = find_secret_in_file(str(absolute), absolute.name) if is_checked else None
                 if secret is None:
                     yield FoundFile(absolute, absolute.parent)

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
+from pkn_system import presence
 from pknd.formats.capture.files.rule_files import read_rule_file
 
 _MAX_CONFIG_FILES = 50
@@ -55,7 +56,7 @@ def outer_ignore_files(repository: Path) -> list[Path]:
 def _find_git_folder(repository: Path) -> Path:
     """Find the folder with a repository's settings. In a worktree or submodule, `.git` only names it."""
     dot_git = repository / ".git"
-    pointer = None if dot_git.is_dir() else read_rule_file(dot_git)
+    pointer = None if presence.is_dir(dot_git) else read_rule_file(dot_git)
     if pointer is None or not pointer.startswith("gitdir:"):
         return dot_git
     git_folder = _resolve(pointer.removeprefix("gitdir:").strip(), repository)

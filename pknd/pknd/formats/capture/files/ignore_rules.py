@@ -17,11 +17,12 @@ from pathlib import Path
 from unicodedata import normalize
 
 from pkn_protocol.values import value_class
+from pkn_system import presence
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.git_settings import outer_ignore_files
 from pknd.formats.capture.files.program_rules import SETTINGS_ENTRIES, read_program_rules
 from pknd.formats.capture.files.rule_files import read_rule_file, simplify_wildcards
-from pknd.formats.capture.files.unreadable import file_exists, libraries_for, read_error
+from pknd.formats.capture.files.unreadable import libraries_for, read_error
 
 PKNIGNORE = ".pknignore"
 _GITIGNORE = ".gitignore"
@@ -152,7 +153,7 @@ def read_parent_rules(folder: str) -> IgnoreRules:
                     *_IGNORE_FILE_NAME_VARIANTS[PKNIGNORE],
                     *SETTINGS_ENTRIES,
                 )
-                if file_exists(parent / name)
+                if presence.entry_exists(parent / name)
             ]
         except OSError as error:
             return IgnoreRules(pkn_files=(_IgnoreFile("", "", {}, error),))
@@ -170,7 +171,7 @@ def _read_ignore_file(folder: str, name: str) -> tuple[_IgnoreFile, ...]:
     try:
         if (text := read_rule_file(path)) is not None:
             return (_parse_ignore_file(folder, name, text),)
-        if name in _IGNORE_FILE_NAME_VARIANTS and not path.exists():
+        if name in _IGNORE_FILE_NAME_VARIANTS and not presence.exists(path):
             raise read_error(path, "it is only in the cloud, or a broken link")
     except OSError as error:
         return (_IgnoreFile("", name, {}, error),)

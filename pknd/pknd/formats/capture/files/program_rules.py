@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
+from pkn_system import presence
 from pknd.formats.capture.fields.yaml_loading import BadYaml, load_yaml
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.rule_files import read_rule_file
@@ -144,7 +145,7 @@ def _parse_quartz_yaml(text: str, path: Path) -> PublishingRules:
 def _in_quartz_content(patterns: Sequence[str], settings_path: Path) -> list[str]:
     """Make Quartz's patterns relative to the site's folder. They count from its folder of notes."""
     # The command that builds the site can name any other folder.
-    has_usual_folder = (settings_path.parent / _QUARTZ_CONTENT_FOLDER).is_dir()
+    has_usual_folder = presence.is_dir(settings_path.parent / _QUARTZ_CONTENT_FOLDER)
     folders = (f"{_QUARTZ_CONTENT_FOLDER}/",) if has_usual_folder else ("", "*/")
     relative_patterns = (pattern.removeprefix("./").strip("/") for pattern in patterns)
     return [folder + pattern for pattern in relative_patterns if pattern for folder in folders]

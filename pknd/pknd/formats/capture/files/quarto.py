@@ -5,6 +5,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from pkn_protocol.values import value_class
+from pkn_system import presence
 from pknd.formats.capture.fields.audience import has_privacy_marker
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.fields.yaml_loading import BadYaml, load_yaml
@@ -64,7 +65,7 @@ def find_quarto_project(path: Path) -> QuartoProject | None:
     while os.sep in folder:
         folder = folder.rpartition(os.sep)[0]
         for name in _PROJECT_FILES:
-            if os.access(folder + os.sep + name, os.F_OK):
+            if presence.exists(folder + os.sep + name):
                 return QuartoProject(Path(folder + os.sep + name))
     return None
 

@@ -22,6 +22,7 @@ from pkn_protocol.mails import has_envelope, has_several_mails, mail_type
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_text, detect_encoding, guess_notice
+from pkn_system import presence
 from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, determine_audience
 from pknd.formats.capture.fields.dates import date_in_name
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -105,18 +106,21 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
 
 def depends_on_place(path: Path) -> bool:
     """Tell whether other files have a say in what `capture_file` makes of a file. Blocking."""
-    has_manifest = os.access(str(path).removesuffix(path.name) + MANIFEST_NAME, os.F_OK)
-    return has_manifest or any(find_sources(path)) or find_quarto_project(path) is not None
+    try:
+        has_manifest = presence.exists(str(path).removesuffix(path.name) + MANIFEST_NAME)
+        return has_manifest or any(find_sources(path)) or find_quarto_project(path) is not None
+    except OSError:
+        return True  # Capturing the file reports the error.
 
 
 def _limit_by_place(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Give a file no more readers than its folder and the files beside it allow."""
     if parsed.stays_private:
         return parsed
-    parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
-    if private_folder := next((part for part in parts if part in _PRIVATE_FOLDERS), None):
-        return parsed.kept_private(f"it is in a folder {private_folder}")
     try:
+        parts = path.parent.parts + (path.resolve().parent.parts if presence.is_symlink(path) else ())
+        if private_folder := next((part for part in parts if part in _PRIVATE_FOLDERS), None):
+            return parsed.kept_private(f"it is in a folder {private_folder}")
         readers = _readers_by_other_files(path, find_quarto_project(path))
     except OSError as error:
         raise unreadable_error(path, error) from error
@@ -151,7 +155,8 @@ def _readers_by_other_files(path: Path, project: QuartoProject | None) -> Stated
         reason = f"it was made from {utf8_file_name(source_path)}"
         if project is not None and project.draft_reason(source_path):
             return StatedAudience(PRIVATE, f"{reason}, which is a draft")
-        if source_path.is_file() and (source := _read_file(source_path)).audience not in (None, "public"):
+        source = _read_file(source_path) if presence.is_file(source_path) else None
+        if source and source.audience not in (None, "public"):
             return StatedAudience(
                 source.audience, f"{reason}, and {source.audience_reason}", circle=source.circle
             )

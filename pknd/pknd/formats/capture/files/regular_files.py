@@ -7,7 +7,7 @@ import stat
 from pathlib import Path
 from typing import BinaryIO
 
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.formats.capture.parsed_content import CaptureError
 
 _DATABASE_FILE_NAMES = frozenset({"pkn.db", "pkn.db-wal", "pkn.db-shm"})
@@ -36,8 +36,8 @@ def open_regular(path: Path | str) -> BinaryIO:
 
 def refuse_database(path: Path) -> None:
     """Raise CaptureError if a path is pkn's database, or a symbolic link to it. The file is not opened."""
-    real_path = Path(os.path.realpath(path)) if os.path.islink(path) else path  # noqa: PTH114 - this one never raises
-    if real_path.name.lower() in _DATABASE_FILE_NAMES and real_path.with_name("keys").is_dir():
+    real_path = Path(os.path.realpath(path)) if os.path.islink(path) else path  # noqa: PTH114
+    if real_path.name.lower() in _DATABASE_FILE_NAMES and presence.is_dir(real_path.with_name("keys")):
         raise CaptureError(
             "unreadable",
             f"{real_path.name} is the database of pkn",

@@ -1,11 +1,11 @@
 """The source from which a program such as Quarto, R Markdown, Jupyter or Org has rendered a file."""
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
 from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.patterns import lazy_pattern
+from pkn_system import presence
 
 _SOURCE_SUFFIXES = (".qmd", ".Rmd", ".rmd", ".ipynb", ".org")
 _SOURCES_BY_SUFFIX = {
@@ -31,4 +31,4 @@ def find_sources(path: Path) -> Iterator[Path]:
     candidates = [start + source for start in stems for source in _SOURCES_BY_SUFFIX.get(suffix, ())]
     for ending in _FOLDER_ENDING.finditer(text):
         candidates += [text[: ending.start()] + source for source in _SOURCE_SUFFIXES]
-    return (Path(candidate) for candidate in candidates if os.access(candidate, os.F_OK))
+    return (Path(candidate) for candidate in candidates if presence.exists(candidate))

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.descriptors import OutOfDescriptors
 from pknd.base.failures import known_cause
 from pknd.base.libraries.registry import LibraryError, loading_libraries
@@ -20,7 +20,6 @@ from pknd.formats.capture.files.regular_files import NotRegularFile
 from pknd.formats.capture.parsed_content import CaptureError
 
 UNREADABLE = "unreadable"
-_MISSING_FILE_ERRNOS = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
 
 
 class suppress_missing:  # noqa: N801 - as `suppress`
@@ -39,14 +38,7 @@ class suppress_missing:  # noqa: N801 - as `suppress`
         if not isinstance(error, OSError):
             return False
         error.filename = error.filename or self._path
-        return error.errno in _MISSING_FILE_ERRNOS or isinstance(error, NotRegularFile)
-
-
-def file_exists(path: Path | str) -> bool:
-    """Tell whether a file exists. Raises OSError if the system cannot tell."""
-    with suppress_missing(path):
-        return bool(os.lstat(path))
-    return False
+        return error.errno in presence.MISSING_ERRNOS or isinstance(error, NotRegularFile)
 
 
 def check_downloaded(path: Path | str) -> None:
@@ -55,7 +47,7 @@ def check_downloaded(path: Path | str) -> None:
     folder = str(path).removesuffix(name)
     if any(
         os.access(folder + placeholder, os.F_OK) for placeholder in cloud_placeholder_names(name)
-    ) and not file_exists(path):
+    ) and not presence.entry_exists(path):
         raise read_error(path, "it is only in the cloud")
 
 

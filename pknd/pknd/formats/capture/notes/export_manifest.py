@@ -15,6 +15,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.control.codec import BadShape, from_json, to_json
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.values import value_class
+from pkn_system import presence
 from pknd.formats.capture.notes.stated_tags import validate_tags
 from pknd.formats.capture.parsed_content import ParsedContent
 
@@ -119,8 +120,8 @@ def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:
     Raises:
         OSError: the manifest is unreadable, and the file itself does not say who may read it.
     """
-    # Few folders have a manifest, and pathlib takes five times as long to tell.
-    if not os.access(str(path).removesuffix(path.name) + MANIFEST_NAME, os.F_OK):
+    # Few folders have a manifest, and a text is quicker to look up than a path.
+    if not presence.exists(str(path).removesuffix(path.name) + MANIFEST_NAME):
         return parsed
     manifest = (
         read_manifest(path.parent)

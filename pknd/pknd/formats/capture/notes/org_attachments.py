@@ -24,7 +24,7 @@ def attached_files(path: Path, text: str) -> Iterator[str]:
     if not path.is_absolute():
         return  # The text is a stored one.
     parents = path.parents[:_MAX_PARENT_LEVELS]
-    id_folders = [parent / _ID_FOLDER for parent in parents if os.path.isdir(parent / _ID_FOLDER)]  # noqa: PTH112 - never raises
+    id_folders = [parent / _ID_FOLDER for parent in parents if os.path.isdir(parent / _ID_FOLDER)]  # noqa: PTH112
     for name, value in dict.fromkeys(_FOLDER_PROPERTY.findall(text)):
         value = value.strip()
         if name.upper() == "ID":

@@ -3,7 +3,6 @@
 The original links may work only with the site's generator, or may point to the site's former URL.
 """
 
-import os
 import re
 from functools import partial
 from pathlib import Path
@@ -146,7 +145,7 @@ def _resolve_target(href: str, page: SourcePage) -> Path | None:
     is_plain_folder = site.generator is Generator.NONE and not name.startswith("@site/")
     if is_plain_folder or not name or _SCHEME.match(name) or "\0" in name:
         return None
-    exists = not name.startswith("/") and os.path.isfile(join_normalised(page.path.parent, name))  # noqa: PTH113 - Path.is_file raises for a long name
+    exists = not name.startswith("/") and join_normalised(page.path.parent, name).is_file()
     return None if exists else site.resolve_link(name, page.path)
 
 

@@ -11,6 +11,7 @@ from functools import cached_property
 from pathlib import Path
 
 from pkn_protocol.text.encodings import decode_text
+from pkn_system import presence
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
@@ -32,7 +33,7 @@ def read_site_file(path: Path, max_bytes: int = LARGE_FILE_BYTES, *, strict: boo
     """Read the beginning of a text file. A symbolic link is not followed."""
     data = b""
     with suppress(ValueError, *(() if strict else (OSError,))), suppress_missing(path):
-        if not path.is_symlink() and path.is_file():
+        if not presence.is_symlink(path) and presence.is_file(path):
             with open_regular(path) as file:
                 data = file.read(max_bytes)
     return decode_text(data).replace("\r\n", "\n")

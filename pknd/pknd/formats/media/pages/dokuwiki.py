@@ -9,8 +9,9 @@ from urllib.parse import quote, unquote
 
 from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.text.encodings import decode_text
+from pkn_system import presence
 from pknd.formats.capture.files.regular_files import NotRegularFile, open_regular
-from pknd.formats.capture.files.unreadable import check_downloaded, file_exists
+from pknd.formats.capture.files.unreadable import check_downloaded
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.facts import PICTURE_TYPES
 from pknd.formats.media.pages.tidying import relative_href, tidy_pandoc_html
@@ -33,7 +34,7 @@ def find_data_folder(folder: Path) -> Path | None:
     for ancestor in (folder, *folder.parents):
         if _is_data_folder(ancestor):
             return ancestor
-        is_installation = (ancestor / "doku.php").is_file() or (ancestor / "conf" / "dokuwiki.php").is_file()
+        is_installation = any(presence.is_file(ancestor / name) for name in ("doku.php", "conf/dokuwiki.php"))
         if (is_installation or folder.is_relative_to(ancestor / "conf")) and _is_data_folder(
             ancestor / "data"
         ):
@@ -43,11 +44,11 @@ def find_data_folder(folder: Path) -> Path | None:
 
 def _is_data_folder(folder: Path) -> bool:
     return (
-        (folder / "pages").is_dir()
-        and (folder.name == "data" or (folder / "attic").is_dir() or _find_acl_file(folder) is not None)
+        presence.is_dir(folder / "pages")
+        and (folder.name == "data" or presence.is_dir(folder / "attic") or _find_acl_file(folder) is not None)
         and any(_iter_text_files(folder / "pages"))
         and (
-            any((folder / name).is_dir() for name in ("attic", "meta", "media_attic"))
+            any(presence.is_dir(folder / name) for name in ("attic", "meta", "media_attic"))
             or _find_acl_file(folder) is not None
             or any(map(_has_heading, _iter_text_files(folder / "pages")))
         )
@@ -59,13 +60,13 @@ def _iter_text_files(folder: Path) -> Iterator[Path]:
     for path in folder.iterdir():
         if path.suffix == ".txt":
             yield path
-        elif path.is_dir() and not path.is_symlink():
+        elif presence.is_dir(path) and not presence.is_symlink(path):
             yield from _iter_text_files(path)
 
 
 def _find_acl_file(data_dir: Path) -> Path | None:
     for folder in (data_dir.parent / "conf", data_dir / "conf", data_dir.parent, data_dir):
-        if file_exists(rules := folder / "acl.auth.php"):
+        if presence.entry_exists(rules := folder / "acl.auth.php"):
             return rules
         check_downloaded(rules)
     return None

@@ -21,7 +21,7 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import dataclass
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
@@ -178,7 +178,7 @@ class NextHome:
                     report |= self._unpack_backup(home, restore)
                 else:
                     home.folder.mkdir(mode=0o700)
-                    if not restore.is_home_in_use and Home(env.home).config.exists():
+                    if not restore.is_home_in_use and presence.exists(Home(env.home).config):
                         shutil.copy(Home(env.home).config, home.config)
                     if restore.source == "words":
                         self._recover_keys(home, restore.secret)

@@ -14,7 +14,7 @@ from typing import IO
 
 from pkn_protocol.control.status import Copying
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base.disk import replace_file
 from pknd.storage.store.contents.partials import PartialBlocks, PartialFile
 from pknd.storage.store.errors import translate_error
@@ -59,14 +59,14 @@ class BlockFiles:
     @property
     def folder_exists(self) -> bool:
         """Whether the folder exists. Its volume may be unmounted."""
-        return self.folder.is_dir()
+        return presence.is_dir(self.folder)
 
     def path(self, cid: Cid) -> Path:
         name = cid_text(cid)
         return self.folder / name[-2:] / name
 
     def exists(self, cid: Cid) -> bool:
-        return self.path(cid).exists()
+        return presence.exists(self.path(cid))
 
     def write(self, cid: Cid, block: bytes) -> None:
         """Write a verified block durably. A damaged file of the same block is replaced.
@@ -81,12 +81,12 @@ class BlockFiles:
 
     def _write(self, cid: Cid, block: bytes) -> None:
         path = self.path(cid)
-        if path.exists() and self.read(cid) == block:
+        if presence.exists(path) and self.read(cid) == block:
             self.damaged_cids.discard(cid)
             return
         unfinished_folder = self.folder / _UNFINISHED_WRITES_FOLDER
         unfinished_folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if not path.parent.exists():
+        if not presence.exists(path.parent):
             path.parent.mkdir(mode=0o700, exist_ok=True)
             system.sync_path(self.folder)
         replace_file(path, block, part=unfinished_folder / f"{path.name}.{threading.get_ident()}")
@@ -109,7 +109,7 @@ class BlockFiles:
         """Do the work of `move_into_place` for any flushed files on the blocks' volume."""
         targets = {path: self.path(cid) for cid, path in paths.items()}
         folders = {target.parent for target in targets.values()}
-        new_folders = [folder for folder in folders if not folder.exists()]
+        new_folders = [folder for folder in folders if not presence.exists(folder)]
         for folder in new_folders:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for path, target in targets.items():
@@ -177,7 +177,9 @@ class BlockFiles:
         folders = set()
         for cid in cids:
             path = self.path(cid)
-            if path.exists() and not any(cid in spared for spared in list(self._spared_cids.values())):
+            if presence.exists(path) and not any(
+                cid in spared for spared in list(self._spared_cids.values())
+            ):
                 system.delete(path)
                 folders.add(path.parent)
         for folder in folders:
@@ -197,7 +199,7 @@ class BlockFiles:
     def remove_unfinished(self) -> None:
         """Delete leftovers of an interrupted run. Call this before any write."""
         for path in (self.folder / _UNFINISHED_WRITES_FOLDER).glob("*"):
-            if path.is_dir() and not path.is_symlink():
+            if presence.is_dir(path) and not presence.is_symlink(path):
                 shutil.rmtree(path, ignore_errors=True)
             else:
                 system.delete(path)

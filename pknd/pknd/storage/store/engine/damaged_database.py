@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
+from pkn_system import presence
 from pknd.storage.store.engine.database import find_wal_problem, read_only_uri, wal_path
 from pknd.storage.store.engine.wal import apply_log
 
@@ -62,7 +63,7 @@ def _copy_with_log_applied(database: Path, work_dir: Path) -> Path:
 def _copy_with_new_header(database: Path, work_dir: Path, backup: Path | None, new_database: Path) -> Path:
     copy = work_dir / "damaged.db"
     shutil.copyfile(database, copy)
-    if wal_path(database).exists():
+    if presence.exists(wal_path(database)):
         shutil.copyfile(wal_path(database), wal_path(copy))
     with (backup or new_database).open("rb") as file:
         header = file.read(_HEADER_BYTES)

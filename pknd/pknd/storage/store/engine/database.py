@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from pkn_protocol.control.status import UPGRADE_FILE
-from pkn_system import system
+from pkn_system import presence, system
 from pknd.base import (
     log,
     machine,  # noqa: TID251 - for programs that have no environment
@@ -111,7 +111,7 @@ def read_only_uri(path: Path) -> str:
     The URI is read-only, because closing a writable connection would checkpoint the write-ahead log. A
     database that has no log is not in use. It is opened as `immutable`, so that SQLite does not create a log.
     """
-    return f"file:{quote(bytes(path))}?mode=ro" + ("" if wal_path(path).exists() else "&immutable=1")
+    return f"file:{quote(bytes(path))}?mode=ro" + ("" if presence.exists(wal_path(path)) else "&immutable=1")
 
 
 def find_database_problem(path: Path) -> str | None:
@@ -162,11 +162,11 @@ def find_wal_problem(path: Path) -> str | None:
 
 def was_closed_cleanly(path: Path) -> bool:
     """Tell whether the database was closed cleanly, which removes its log."""
-    return not (wal_path(path).exists() and wal_path(path).stat().st_size)
+    return not (presence.exists(wal_path(path)) and wal_path(path).stat().st_size)
 
 
 def _has_content(path: Path) -> bool:
-    return path.exists() and (path.stat().st_size > 0 or wal_path(path).exists())
+    return presence.exists(path) and (path.stat().st_size > 0 or presence.exists(wal_path(path)))
 
 
 def _check_on_opening(path: Path, max_checked_bytes: int) -> None:

@@ -13,7 +13,7 @@ import shutil
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pkn_system import system
+from pkn_system import presence, system
 
 REPAIRED_DATABASE_NAME = "repaired.db"
 WORK_FOLDER_NAME = "repairing"
@@ -44,7 +44,7 @@ def save_damaged_database(database: Path, *, now: int) -> Path:
             folder = parent / f"{name}-{number}"
     (folder / REVIEWED_FILE_NAME).touch(mode=0o600)
     for path in (database, _append_name_suffix(database, "-wal")):
-        if path.exists():
+        if presence.exists(path):
             link_or_copy(path, folder / path.name)
     system.sync_path(folder)
     system.sync_path(parent)
@@ -76,14 +76,14 @@ def finish_replacing(database: Path) -> bool:
     """
     home = database.parent
     repaired_database = home / REPAIRED_DATABASE_NAME
-    was_replacement_pending = repaired_database.exists()
+    was_replacement_pending = presence.exists(repaired_database)
     if was_replacement_pending:
         for path in (_append_name_suffix(database, "-wal"), _append_name_suffix(database, "-shm")):
             system.delete(path)
         system.sync_path(home)
         system.rename(repaired_database, database)
         system.sync_path(home)
-    if (home / WORK_FOLDER_NAME).exists():
+    if presence.exists(home / WORK_FOLDER_NAME):
         shutil.rmtree(home / WORK_FOLDER_NAME)
     return was_replacement_pending
 

@@ -1,6 +1,5 @@
 """Canonical paths, so that a file has the same path however the user typed its folder."""
 
-import os
 from pathlib import Path
 
 from pkn_system import system
@@ -49,7 +48,7 @@ def canonical_path(path: Path) -> Path:
 
     A file that is itself a symbolic link keeps its name, since the item is named after it.
     """
-    if os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises for an unreadable folder or too long a name
+    if path.is_dir():
         return system.real_folder(path)
     folder = system.real_folder(path.parent)
     return folder / system.real_name(folder, path.name)
