@@ -102,7 +102,7 @@ class EditorFile:
             return None
 
 
-def run_editor(path: Path) -> None:
+def run_editor(path: Path, *, outcome: str = "nothing was published") -> None:
     """Run the user's editor on a file, and raise Failure if it does not start or ends with an error."""
     editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
     try:
@@ -112,7 +112,7 @@ def run_editor(path: Path) -> None:
     if status in _CANNOT_RUN_EXIT_STATUSES:
         raise Failure("editor-failed", f'the editor "{editor}" did not start', "check VISUAL and EDITOR")
     if status:
-        raise Failure("editor-failed", f'the editor "{editor}" ended with an error, so nothing was published')
+        raise Failure("editor-failed", f'the editor "{editor}" ended with an error, so {outcome}')
 
 
 def open_editor(text: str) -> EditorFile:

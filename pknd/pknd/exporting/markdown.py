@@ -55,6 +55,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.discussion.broken_threads import in_whole_threads
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.properties import properties_of
@@ -373,10 +374,10 @@ def _render_remark_sections(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, now: int
 ) -> Iterator[str]:
     remarks = remarks_on(db, item, now=now)
-    if remarks.comments:
+    if comments := in_whole_threads(db, remarks.comments):
         yield "## Comments"
         version_ids = {version.record.id for version in stored_versions(db, item)}
-        for comment in describe_comments(db, remarks.comments, view, versions=version_ids, files=files):
+        for comment in describe_comments(db, comments, view, versions=version_ids, files=files):
             yield render_comment(
                 comment.author_name, format_date(comment.time)[:10], comment.quote, comment.text
             )

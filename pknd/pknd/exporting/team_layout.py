@@ -35,6 +35,7 @@ from pknd.items.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.items.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.discussion.broken_threads import in_whole_threads
 from pknd.storage.store.records.discussion.remarks import first_version_id, remarks_on
 from pknd.storage.store.records.folders.folder_settings import folder_setting_of
 from pknd.storage.store.records.folders.trees import Folder, whole_tree_reader
@@ -132,7 +133,7 @@ class TeamLayout:
         return bool(pages) and all(state_of(self._db, page).is_trashed for page in pages if pages[page])
 
     def _collect_comments(self, item: Cid) -> Iterator[TeamComment]:
-        comments = remarks_on(self._db, item, now=self._now).comments
+        comments = in_whole_threads(self._db, remarks_on(self._db, item, now=self._now).comments)
         if not (
             team_comments := [comment for comment in comments if comment.record.audience == self._team.id]
         ):

@@ -365,7 +365,7 @@ class FolderFollower:
             self._watch(frozenset())
 
     async def import_now(self, path: Path) -> str | None:
-        """Import a file without waiting for its rest period. Return what pkn has to say about it."""
+        """Import a file without waiting for its rest period. Return the reason if it is not published."""
         name = str(path)
         async with self._pass_lock:
             self._request_whole_scan()
@@ -376,7 +376,7 @@ class FolderFollower:
                     await self._publish({name: state}, now)
         if held_back := self._held_back_files.get(name):
             return held_back.reason
-        return self._failed[name][2] if name in self._failed else self.file_notes.get(format_path(path))
+        return self._failed[name][2] if name in self._failed else None
 
     def retry_failed(self) -> None:
         """Retry the failed imports now, without waiting for their retry delay."""

@@ -1,6 +1,8 @@
 """The way from an item back to its file in a followed folder, for `pkn open` and `pkn edit`."""
 
 import sqlite3
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
@@ -11,6 +13,7 @@ from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.pages.history import MAX_MERGED_TEXT_BYTES, body_of, mergeable_type
 from pkn_protocol.records.model import Item, Record
 from pknd.base.errors import DomainError
+from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.followed_folders.service import FollowedFolderService
 from pknd.formats.capture.files.reading import format_path
 from pknd.items.references import find_record
@@ -35,7 +38,10 @@ class ItemFiles:
         # A name that is no valid Unicode cannot be told to a client.
         if path is None or self._folders.follower_of(path) is None or format_path(path) != str(path):
             return ItemFile()
-        return await self._store.read(lambda db: _describe(db, version, path))
+        file = await self._store.read(lambda db: _describe(db, version, path))
+        if file.is_plain_text and not await run_in_own_thread(partial(_is_utf_8, path)):
+            return replace(file, is_plain_text=False)
+        return file
 
     async def import_now(self, ref: str) -> Published:
         """Import an item's file as its folder would after the rest period."""
@@ -43,13 +49,13 @@ class ItemFiles:
         if path is None or (follower := self._folders.follower_of(path)) is None:
             problem = "this item has no file in a followed folder"
             raise DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_FOLDERS))
-        remark = await follower.import_now(path)
+        reason = await follower.import_now(path)
         after = await self._store.read(lambda db: _find_version_of_file(db, path))
-        if after is None or (remark and after.id == before.id):
-            problem = f"{format_path(path)} was not published: {remark or 'it has no item now'!s}"
+        if after is None or reason:
+            problem = f"{format_path(path)} was not published: {reason or 'it has no item now'!s}"
             raise DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_FOLDERS))
-        warnings = (remark,) if remark else ()
-        return await self._items.build_publish_reply(after, warnings, unchanged=after.id == before.id)
+        notes = tuple(filter(None, [follower.file_notes.get(format_path(path))]))
+        return await self._items.build_publish_reply(after, notes, unchanged=after.id == before.id)
 
 
 def _find_version_and_file(db: sqlite3.Connection, ref: str) -> tuple[Record, Path | None]:
@@ -70,7 +76,7 @@ def _describe(db: sqlite3.Connection, version: Record, path: Path) -> ItemFile:
     is_text = mergeable_type(version) is not None and has_own_format and not is_converted(db, path)
     return ItemFile(
         str(path),
-        is_plain_text=is_text and _is_utf_8(path),
+        is_plain_text=is_text,
         lacks_changes=len(state_of(db, version.item_id).heads) > 1 or is_edited_since_file(db, version),
     )
 

@@ -193,7 +193,7 @@ class Importer:
             return
         if (plan.returning or plan.unmarked) and not has_restored:
             await self.pruner.reinstate(plan.unmarked)
-            await self.pruner.restore(plan.returning, request.audience if request.again else None)
+            await self.pruner.restore(plan.returning)
             return
         async with aclosing(apply_plan(job, read, matched, plan)) as writing:
             while isinstance(applied := await anext(writing), Progress):

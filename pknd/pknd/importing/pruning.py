@@ -1,7 +1,6 @@
 """Items whose files are gone: they go into the trash, and return with their files."""
 
 import sqlite3
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
@@ -168,21 +167,18 @@ class Pruner:
         if unmarked:
             await self.trash(await store.write(rebind))
 
-    async def restore(self, plans: Collection[FilePlan], named_audience: str | None) -> None:
-        """Bring back the items of returning files. `named_audience` has the readers whom the user named."""
-        items_by_audience = defaultdict[str | None, list[Cid]](list)
-        for plan in plans:
-            # Its former readers must not get an item for a moment, if its file now names others.
-            new_audience = plan.audience if plan.audience == named_audience else PRIVATE
-            items_by_audience[new_audience if plan.left else None] += (
-                [plan.source.item] if plan.source else []
-            )
-        for audience, items in items_by_audience.items():
+    async def restore(self, plans: Collection[FilePlan]) -> None:
+        """Bring back the items of returning files.
+
+        If a file names other readers now, its item returns as a private one. So neither its former readers
+        get it for a moment, nor the new ones its former text.
+        """
+        for is_private in (False, True):
+            items = [plan.source.item for plan in plans if plan.source and bool(plan.left) == is_private]
             states = [await self._env.store.read(partial(state_of, item=item)) for item in items]
             # A note's copy is to link to the copies of its pictures.
             items = [state.item for state in sorted(states, key=lambda state: state.kind != "file")]
-            async for step in self._restorer.restore_many(
-                items, RestoreRequest(confirmed=True), audience=audience
-            ):
+            request = RestoreRequest(confirmed=True, private=is_private)
+            async for step in self._restorer.restore_many(items, request):
                 if isinstance(step, UnmovedItem):
                     log.event("trash.not_restored", LogLevel.WARNING, item=step.id)

@@ -109,7 +109,8 @@ class RestoreAct(Act):
     async def describe(self, states: Sequence[ItemState]) -> SelectionChanged:
         items = [] if self._request.private else [state.item for state in states]
         readers = await self._restorer.describe_readers(items)
-        return SelectionChanged((f"{count(len(states), 'item')} will leave the trash", *readers))
+        copies = self._restorer.describe_copies(states, self._request)
+        return SelectionChanged((f"{count(len(states), 'item')} will leave the trash", *readers, *copies))
 
     async def apply(self, states: Sequence[ItemState]) -> AsyncGenerator[Progress | UnmovedItem]:
         items = [state.item for state in states]

@@ -23,13 +23,14 @@ from pkn_protocol.control.selections import (
 )
 from pkn_protocol.control.work import DeletionMode, Progress, RetractRequest, RetractSummary
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.base.errors import DomainError
 from pknd.followed_folders.readers.service import FolderReaders
 from pknd.formats.capture.fields.tags import clean_tag
 from pknd.items.editing.filing import CLOCK_AHEAD_REASON, reason_not_movable, save_folder_settings
 from pknd.items.publishing.consent import current_consent
 from pknd.items.reading.filters import resolve_filters
+from pknd.items.reading.folders import TrashPlan
 from pknd.items.reading.trash import select_trashed
 from pknd.items.references import find_item, find_record, is_in_trash
 from pknd.items.sources.renamed_tags import draft_renaming
@@ -178,11 +179,22 @@ class Selections:
             named = set(request.items)
             ids = tuple(ref for ref in map(cid_text, own) if ref in named or not named)
             request = replace(request, items=ids, paths=(), last_import=False)
+            if waiting_count := await self._env.store.read(
+                lambda db: sum(state_of(db, parse_cid(ref)).waits_for_file for ref in ids)
+            ):
+                waiting = count(waiting_count, "item")
+                warnings = (f"this includes {waiting} of missing files, which stay out if they return",)
         elif request.folder is not None:
             plan = await self._items.collections.folders.plan_trash(request.circle, request.folder)
             warnings = tuple(f"{item.title!r} stays: {item.reason}" for item in plan.staying)
             ids = tuple(cid_text(state.item) for state in plan.to_trash)
+            is_alone = not (request.items or request.paths or request.last_import)
             request = replace(request, items=(*request.items, *ids), folder=None, circle=None)
+            if ids and is_alone and not request.dry_run:
+                async with aclosing(self._trash_folder(plan, request, warnings)) as folder_steps:
+                    async for folder_step in folder_steps:
+                        yield folder_step
+                return
         elif request.skips_deleted:
             refs = await self._env.store.read(lambda db: tuple(filter(partial(_is_live, db), request.items)))
             if deleted_count := len(request.items) - len(refs):
@@ -194,6 +206,23 @@ class Selections:
         async with aclosing(self._items.service.retract_all(request)) as steps:
             async for step in steps:
                 yield step if isinstance(step, Progress) else replace(step, warnings=step.warnings + warnings)
+
+    async def _trash_folder(
+        self, plan: TrashPlan, request: RetractRequest, warnings: tuple[str, ...]
+    ) -> AsyncGenerator[Progress | RetractSummary]:
+        """Trash a folder as one, so that the Trash lists and restores it as one."""
+        *_, summary = [step async for step in self._items.service.retract_all(replace(request, dry_run=True))]
+        if not isinstance(summary, RetractSummary):
+            raise RuntimeError("the plan had no summary")
+        failed: dict[str, str] = {}
+        async with aclosing(self._items.trasher.trash_folder(plan)) as steps:
+            async for step in steps:
+                if isinstance(step, Progress):
+                    yield step
+                else:
+                    failed[step.id] = f"{step.title!r} stays: {step.reason}"
+        trashed = tuple(item for item in summary.items if item.id not in failed)
+        yield replace(summary, items=trashed, dry_run=False, warnings=(*warnings, *failed.values()))
 
     def _choose_act(self, request: SelectionRequest) -> Act:
         changes_tags = bool(request.add or request.remove or request.clear)

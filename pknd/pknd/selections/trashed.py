@@ -38,5 +38,9 @@ def find_trashed(
         if request.circle is not None:
             item_filter = replace(item_filter, audience=find_circle(people, request.circle).id)
         items += select_trashed(db, people, item_filter, only_own=request.circle is None)
+    # A mark or rule has taken these from their readers, and only a name or her yes to the file undoes that.
+    selected = [state for item in items if not (state := state_of(db, item)).trash.is_barred]
+    # The items of deleted files did not go in with those that she has trashed.
+    selected = [state for state in selected if not state.waits_for_file] or selected
     named = (find_item(db, resolve_trashed_title(db, ref)) for ref in request.items)
-    return [*named, *filter(None, (current_version(db, item) for item in items))]
+    return [*named, *filter(None, (current_version(db, state.item) for state in selected))]

@@ -20,19 +20,27 @@ class Pairing(NamedTuple):
 
 def pair_rows(old_rows: Sequence[Row], rows: Sequence[Row]) -> Pairing:
     """Pair the rows of a side with those of the base. Both have the same columns."""
-    if _counts_rows(old_rows) and _counts_rows(rows):
+    # An empty row is a blank in a form. Two people who fill it in mean two entries.
+    blanks = [number for number, row in enumerate(old_rows) if not any(row)]
+    if is_counted := _counts_rows(old_rows) and _counts_rows(rows):
         old_rows, rows = ([row[1:] for row in each] for each in (old_rows, rows))
     pairs = _Pairs(old_rows, rows)
     width = len(old_rows[0]) if old_rows else 0
     if not width:
         return Pairing({}, set())
     pairs.add_equal_rows()
+    pairs.leave_unpaired(blanks)
     pairs.add(pairs.find_by_name(lambda row: row[0] if any(map(str.isalpha, row[0])) else None))
     # A first cell of numbers or dates may have shifted.
     pairs.add(filter(pairs.is_edited_in_place, pairs.find_by_key(lambda row: row[1:])))
     if width > 2:
         pairs.add(pairs.find_by_name(lambda row: row[:2]))
     doubtful = pairs.add_guesses(width)
+    if is_counted and len(rows) == len(old_rows):
+        # The numbers may name days or rooms, between which the values were swapped.
+        doubtful.update(
+            old_number for number, old_number in pairs.old_numbers.items() if number != old_number
+        )
     return Pairing(pairs.old_numbers, doubtful)
 
 
@@ -74,8 +82,10 @@ class _Pairs:
         if len(rows) == len(old_rows):
             self.add((number, number) for number, row in enumerate(rows) if row == old_rows[number])
         self.add(self.find_by_key(lambda row: row))
-        # An empty row is a blank in a form. Two people who fill it in mean two entries.
-        self._free_old_rows = {number: row for number, row in self._free_old_rows.items() if any(row)}
+
+    def leave_unpaired(self, old_numbers: Iterable[int]) -> None:
+        for old_number in old_numbers:
+            self._free_old_rows.pop(old_number, None)
 
     def find_by_key(self, key: Callable[[Row], Hashable]) -> Iterator[tuple[int, int]]:
         """Yield each free row with the first old row of its key that is still free."""
@@ -112,7 +122,8 @@ class _Pairs:
     def is_edited_in_place(self, pair: tuple[int, int]) -> bool:
         row, old_row = self._rows[pair[0]], self._old_rows[pair[1]]
         equal_count = sum(cell == old_cell != "" for cell, old_cell in zip(row, old_row, strict=True))
-        return 2 * equal_count >= len(row) and self.old_numbers.get(pair[0] - 1, -1) == pair[1] - 1
+        is_in_place = pair == (0, 0) or self.old_numbers.get(pair[0] - 1) == pair[1] - 1
+        return is_in_place and 2 * equal_count >= len(row)
 
     def add_guesses(self, width: int) -> set[int]:
         """Pair the rest by likeness, or else by place. Return the old rows of the doubtful pairs.

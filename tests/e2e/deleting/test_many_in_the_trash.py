@@ -68,6 +68,19 @@ def test_the_advised_command_restores_each_kind_of_selection(anna, tmp_path):
         ]
 
 
+def test_a_selection_brings_back_no_note_that_its_file_has_taken_back(anna, tmp_path):
+    folder = write(tmp_path / "notes", {name: f"# {name}\n" for name in ("pay.md", "gone.md", "rota.md")})
+    anna.pkn("import", str(folder), "--to", "trusted", "--folder", "office", "--yes")
+    write(folder, {"pay.md": "---\nprivate: true\n---\n# pay.md\n"})
+    (folder / "gone.md").unlink()
+    anna.pkn("import", str(folder), "--prune", "--yes")
+    anna.pkn("trash", "add", "office/", "--yes")
+    assert Background.current().run(anna.inside.daemon.items.collections.folders.list_trashed(None))
+    anna.pkn("trash", "restore", "office/", "--yes")
+    shared = [item["title"] for item in anna.pkn("list")["items"] if item["audience"] == "trusted"]
+    assert shared == ["rota.md"]
+
+
 def test_a_teams_folder_goes_and_returns_apart_from_her_own(anna):
     anna.pkn("team", "new", "lab")
     for title, audience in ("Mine", "private"), ("Ours", "lab"):
@@ -138,8 +151,10 @@ def test_importing_again_restores_the_item_and_applies_its_file(anna, tmp_path):
         assert all(words in bea.run("show", item).stdout for words in ("in May", "copper", "Slugs"))
 
         anna.pkn("trash", "add", item)
+        write(folder, {"beans.md": "# Beans\n\nSow them in May.\n\nWater them.\n"})
         anna.pkn("import", str(folder), "--again", "--to", "Carl", "--yes")
         settle()
+        assert len(carl.pkn("history", "Beans")["versions"]) == 1 and not carl.files_with(b"Wait.")
         assert (listed(anna), trash(anna), listed(bea), listed(carl)) == (["Beans"], [], [], ["Beans"])
 
 

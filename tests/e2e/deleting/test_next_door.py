@@ -113,3 +113,18 @@ def test_a_followed_transcript_stays_while_its_file_does(pair, tmp_path):
     act(anna, "follow", str(tmp_path / "talks"), "--to", "trusted", "--rest", "0")
     assert "stays, since its file is in a followed folder" in act(anna, "retract", talk)
     assert reads(ben, "dismiss")
+
+
+def test_a_trashed_transcript_stays_for_its_other_recording(pair, tmp_path):
+    anna, _ = pair
+    folder = tmp_path / "talks"
+    folder.mkdir()
+    (folder / "talk.vtt").write_text("WEBVTT\n\n00:00.000 --> 00:01.000\nWe fire on Friday.\n")
+    for seconds, name in enumerate(("talk.wav", "talk.wave"), 1):
+        (folder / name).write_bytes(sound(seconds))
+    anna.pkn("import", str(folder), "--to", "private", "--yes")
+    items = {anna.pkn("show", each["item"])["name"]: each["item"] for each in anna.pkn("list")["items"]}
+    anna.pkn("trash", "add", *items.values(), "--yes")
+    anna.pkn("erase", items["talk.wav"], "--yes")
+    anna.pkn("trash", "restore", items["talk.wave"], items["talk.vtt"])
+    assert reads(anna, "Friday")

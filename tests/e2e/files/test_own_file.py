@@ -82,7 +82,7 @@ def test_her_file_opens_in_the_systems_program(friends, vault: Path) -> None:
     anna, _ = friends
     log = install(anna, "xdg-open", "")
     on_terminal(anna, "open", str(vault / "rota.docx"), typed="")
-    wait_for("the program", log.read_text)
+    wait_for("the program", lambda: bool(log.read_text()))
     on_terminal(anna, "open", "Kiln", "--json", typed="")
     wait_for("the program", lambda: log.read_text().count("\n") == 2)
     own, copy = map(Path, log.read_text().splitlines())

@@ -167,7 +167,8 @@ def test_secrets_and_clutter_stay_home_and_an_import_can_be_taken_back(ann: Insi
     assert everything["by_audience"] == {"public": 4}
     assert {"Packages", "Quince"} < set(_titles(ann, "public"))
     assert len(ann.pkn("retract", "--import", "--yes")["items"]) == 4
-    assert len(ann.pkn("retract", str(notes), "--yes")["items"]) == 2
+    # The restored item was private before the import gave it readers, and is so again.
+    assert len(ann.pkn("retract", str(notes), "--yes")["items"]) == 3
     assert ann.pkn("list")["items"] == []
 
 

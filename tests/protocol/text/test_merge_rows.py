@@ -152,3 +152,21 @@ def test_two_people_may_fill_in_the_same_empty_row():
     sheet = "| Name | Brings |\n| --- | --- |\n|  |  |\n|  |  |\n"
     hers, his = (sheet.replace("|  |  |", row, 1) for row in ("| Ann | salt |", "| Ben | bread |"))
     assert merge_texts(sheet, hers, his).text.splitlines()[2:4] == ["| Ann | salt |", "| Ben | bread |"]
+
+
+@pytest.mark.parametrize("days", [("1", "2", "3"), ("01-11", "01-12", "01-13")])
+@pytest.mark.parametrize(
+    ("base", "hers", "his"),
+    [
+        (("", "", ""), ("", "Ann", ""), ("", "Ben", "")),
+        (("Ann", "Ben", "Cleo"), ("Ben", "Ann", "Cleo"), ("Dan", "Ben", "Cleo")),
+    ],
+    ids=["one free day", "a swap"],
+)
+def test_two_names_for_one_day_are_a_conflict(days, base, hers, his):
+    def rota(names):
+        return "| Day | Who |\n|---|---|\n" + "".join(
+            f"| {day} | {name} |\n" for day, name in zip(days, names, strict=True)
+        )
+
+    assert merge_texts(rota(base), rota(hers), rota(his)).conflicts

@@ -20,8 +20,9 @@ def find_transcripts(db: sqlite3.Connection, deleted: Collection[Cid]) -> Iterat
         version = current_version(db, item)
         if version is None or not is_recording(version):
             continue
-        trashed = (current_version(db, state.item) for state in trashed_transcripts(db, state_of(db, item)))
-        for file in (*companion_files(db, version)[1:], *filter(None, trashed)):
+        state = state_of(db, item)
+        trashed = (current_version(db, file.item) for file in trashed_transcripts(db, state))
+        for file in filter(None, trashed) if state.is_trashed else companion_files(db, version)[1:]:
             recordings = companion_files(db, file)[1:]
             if file.record.item_id not in deleted and all(
                 each.record.item_id in deleted for each in recordings

@@ -139,7 +139,11 @@ class MergeVersionPublisher:
             _differ_in_fields([head.record for head in heads])
             or len({read_title_and_text(db, files, head.record) for head in heads}) > 1
         )
-        if not (is_needed or self._has_new_table_conflict(db, state, heads)):
+        # A member who can read no head must not get the past through a merge version.
+        do_all_read = all(
+            any(head.scope in epochs for head in heads) for epochs in readable_epochs[state.circle]
+        )
+        if not (is_needed or (do_all_read and self._has_new_table_conflict(db, state, heads))):
             return None
         own_head_record = next(head.record for head in heads if head.record.author == own_keys.author)
         return authors.index(own_keys.author) + (0 if own_head_record.by == own_keys.device else len(authors))

@@ -8,6 +8,7 @@ import re
 import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Iterable
+from functools import partial
 
 from pkn_protocol.file_formats import TRANSCRIPT_SUFFIXES, suffix_of
 from pkn_protocol.pages.history import body_of
@@ -84,7 +85,7 @@ def companion_files(db: sqlite3.Connection, version: StoredRecord) -> list[Store
     entry = episode_of(db, version)
     if entry:
         candidate_files = downloads_of(db, entry)
-    elif version.head:
+    elif version.head or state_of(db, version.record.item_id).is_trashed:
         candidate_files = _find_companions_by_name(db, version)
     else:
         candidate_files = []
@@ -127,7 +128,8 @@ def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> l
         flags=re.IGNORECASE,
     )[0]
     prefixes = {f"{name_key(title + '.')[:-1].rstrip()}{separator}" for separator in ". "}
-    siblings = [file for prefix in prefixes for file in sibling_files(db, version.record.item_id, prefix)]
+    list_siblings = partial(sibling_files, db, version.record.item_id, is_last=is_transcript(version))
+    siblings = [file for prefix in prefixes for file in list_siblings(prefix)]
     siblings.sort(key=lambda file: (len(_folded_file_name(file)), _folded_file_name(file)))
     recordings_by_name = defaultdict[str, list[StoredRecord]](list)
     by_title = defaultdict[str, list[StoredRecord]](list)

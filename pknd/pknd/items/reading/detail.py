@@ -9,6 +9,7 @@ from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
+from pknd.formats.capture.files.reading import format_path
 from pknd.items.deleting.plans import has_other_authors
 from pknd.items.links.link_cache import LinkCache, describe_origin
 from pknd.items.reading.item_location import folder_of, parent_note
@@ -18,6 +19,7 @@ from pknd.items.reading.trash_days import expiry_of
 from pknd.items.remarks.comment_pages import read_comment_page
 from pknd.items.remarks.telling import describe_telling
 from pknd.items.remarks.views import describe_comments, describe_shares, describe_tags, summarise_ratings
+from pknd.items.sources.files import find_source_path
 from pknd.items.versions.history import identify_commenter, identify_person
 from pknd.items.versions.item_text import load_versions
 from pknd.items.versions.missed_moves import find_missed_move
@@ -87,7 +89,7 @@ def detail_of(
         author_left=summary.author_left,
         begun_by=summary.begun_by,
         by_assistant=summary.by_assistant,
-        source_file=summary.source_file,
+        source_file=format_path(path) if (path := find_source_path(db, record.item_id)) else None,
         colleague=summary.colleague,
         through=summary.through,
         known_by=summary.known_by,

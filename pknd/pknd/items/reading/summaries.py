@@ -1,6 +1,5 @@
 """Summaries of items for lists and search results."""
 
-import os
 import sqlite3
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -138,7 +137,7 @@ def _summarise(
         kept_by=kept_by,
         carrier=carrier,
         sent=is_source or is_enclosure(record),
-        source_file=next(map(format_path, filter(os.path.lexists, files[record.item_id])), None),
+        source_file=next(map(format_path, files[record.item_id]), None),
         verified=True,
         doubted=record.author in view.doubted_authors,
         verdicts=verdicts_on(db, version, view) if record.item_id in judged_items else (),

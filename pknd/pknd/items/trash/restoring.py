@@ -103,15 +103,10 @@ class Restorer:
             raise DomainError(ErrorCode.CONFLICT, problem, "restore it, and then change them")
 
     async def restore_many(
-        self, items: Sequence[Cid], request: RestoreRequest, *, audience: str | None = None
+        self, items: Sequence[Cid], request: RestoreRequest
     ) -> AsyncGenerator[Progress | UnmovedItem]:
-        """Restore items in one act that the user has confirmed. Yield progress, and each item that stays.
-
-        With `audience`, the hidden ones return as copies for these readers instead of their own.
-        """
+        """Restore items in one act that the user has confirmed. Yield progress, and each item that stays."""
         states = await self._env.store.read(partial(_with_transcripts, items=items))
-        if audience is not None:
-            request = replace(request, private=True)
         copied = [state for state in states if _needs_copy(state, request)]
         same = [state for state in states if not _needs_copy(state, request)]
         async for step in self._restore_in_place(same, batch=self._env.random_bytes(BATCH_BYTES)):
@@ -123,7 +118,7 @@ class Restorer:
         for number, state in enumerate(copied, len(same)):
             yield Progress(number, len(states))
             try:
-                await self._restore_as_copy(state, audience or _audience_after(state, request), request)
+                await self._restore_as_copy(state, _audience_after(state, request), request)
             except DomainError as error:
                 yield UnmovedItem(cid_text(state.item), state.text_merge.title, error.message)
 
@@ -161,6 +156,11 @@ class Restorer:
             f"{count(number, 'item')} will be for {audience_with_members(view, audience)}"
             for audience, number in sorted(counts.items())
         )
+
+    def describe_copies(self, states: Sequence[ItemState], request: RestoreRequest) -> tuple[str, ...]:
+        copies = count(number := sum(_needs_copy(state, request) for state in states), "item")
+        text = f"{copies} will get a new reference, and former readers lose the old one with its comments"
+        return (text,) if number else ()
 
     async def _read_states(self, items: Sequence[Cid]) -> list[ItemState]:
         return await self._env.store.read(lambda db: [state_of(db, item) for item in items])

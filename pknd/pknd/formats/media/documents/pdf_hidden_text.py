@@ -168,8 +168,8 @@ def _bounds(shape: Any, matrix: PdfMatrix) -> _Box:
     return left, bottom, right, top
 
 
-def _overlaps(one: _Box, other: _Box) -> bool:
-    return one[0] < other[2] and other[0] < one[2] and one[1] < other[3] and other[1] < one[3]
+def _overlaps(first: _Box, second: _Box) -> bool:
+    return first[0] < second[2] and second[0] < first[2] and first[1] < second[3] and second[1] < first[3]
 
 
 def _stroke_points(path: Any, outer: PdfMatrix) -> float:

@@ -2,11 +2,13 @@
 
 # ruff: noqa: S608 (the SQL is put together from constants)
 import sqlite3
+from collections.abc import Sequence
 
 from pkn_protocol.pages.state import PAGE
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.records.deleting.drops import drops_of
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.settings import OWNER_SQL
 
 _FROM_COMMENTS = "FROM record INDEXED BY record_about WHERE item = ?1 AND kind = 'comment' AND shown"
@@ -20,6 +22,12 @@ _SELECT_ABSENT_SUBJECTS = (
     "  WHERE old = comment.subject AND NOT later.is_bridge)"
 )
 _SELECT_REPLIES = f"SELECT rowid, id {_FROM_COMMENTS} AND subject = ?2 AND +author <> {OWNER_SQL}"
+
+
+def in_whole_threads(db: sqlite3.Connection, comments: Sequence[StoredRecord]) -> list[StoredRecord]:
+    """Leave out those of an item's comments whose thread's first comment is missing."""
+    stray_rows = replies_without_thread(db, comments[0].record.item_id) if comments else ()
+    return [comment for comment in comments if comment.rowid not in stray_rows]
 
 
 def replies_without_thread(db: sqlite3.Connection, item: Cid) -> set[int]:

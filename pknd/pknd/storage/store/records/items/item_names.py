@@ -67,21 +67,24 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
     insert_rows(db, "INSERT INTO item_name", 4, rows, suffix="ON CONFLICT DO NOTHING")
 
 
-def sibling_files(db: sqlite3.Connection, item: Cid, prefix: str) -> list[StoredRecord]:
+def sibling_files(db: sqlite3.Connection, item: Cid, prefix: str, *, is_last: bool) -> list[StoredRecord]:
     """List the current files that have the same folder and audience as `item`.
 
     Only files whose `name_key` begins with `prefix` are listed.
 
     Outside a circle, the files must also have the item's owner. So one person cannot put a file next to
-    another person's item. For an item in the trash, the files are those that went there with it, or later.
+    another person's item. For an item in the trash, the files are those that went there with it or later.
+    With `is_last`, they are those that went with it or earlier.
     """
+    order = "<=" if is_last else ">="
     are_live = f"own.live AND other.live AND {visible_sql()}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state AS own CROSS JOIN record AS lead ON lead.rowid = own.record"  # noqa: S608
         f" CROSS JOIN {NAMED_RECORDS} CROSS JOIN item_state AS other ON other.record = record.rowid"
         " WHERE own.item = ? AND item_name.name > ?2 AND item_name.name < ?2 || char(1114111)"
-        f" AND is_file AND (({are_live}) OR other.trashed >= own.trashed) AND other.folder = own.folder"
-        " AND record.audience IS lead.audience AND (own.circle NOT NULL OR other.owner = own.owner) LIMIT ?3",
+        f" AND is_file AND (({are_live}) OR other.trashed {order} own.trashed)"
+        " AND other.folder = own.folder AND record.audience IS lead.audience"
+        " AND (own.circle NOT NULL OR other.owner = own.owner) LIMIT ?3",
         (item, prefix, MAX_NAMESAKES),
     )
     return [stored_from_row(row) for row in rows]
