@@ -28,7 +28,7 @@ from pknd.importing.folder_choices import FolderChoice, FolderChoices
 from pknd.importing.limits import Cause, Limit, Verdict, combine
 from pknd.importing.other_programs.converted_exports import ConvertedExports
 from pknd.importing.other_programs.former_addresses import FormerAddresses
-from pknd.importing.other_programs.sites import SiteFinder
+from pknd.importing.other_programs.sites import UPLOAD_FOLDERS, SiteFinder
 from pknd.importing.round_trip.own_exports import OwnExports
 from pknd.importing.round_trip.returning_files import ExportMatch
 from pknd.importing.round_trip.team_files import TeamFiles
@@ -298,7 +298,9 @@ class ImportScan:
         )
         if is_part or file.needs_link or file.is_drawing or number in self.embedded:
             return False
-        return is_document_or_text(parsed.media_type, parsed.name)
+        return is_document_or_text(parsed.media_type, parsed.name) and not UPLOAD_FOLDERS.search(
+            path.as_posix()
+        )
 
     def list_findings(self, path: Path, parsed: ParsedContent, *, is_exported: bool) -> tuple[Finding, ...]:
         """List the findings that count for a file. `is_exported` means that pkn has exported it."""

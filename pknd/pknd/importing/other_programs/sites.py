@@ -52,7 +52,7 @@ _EXCLUDED_PAGE_OMISSION = OmissionKind(
     "you can share each by itself",
 )
 _MEDIA_SUFFIXES = (*PICTURE_SUFFIXES, ".mp4", ".webm", ".mov", ".mp3")
-_UPLOAD_FOLDERS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
+UPLOAD_FOLDERS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
 """Matches the hidden folders in which wikis keep their attachments."""
 _MAX_CONFIG_SEARCH_LEVELS = 3
 """How many levels above an imported folder to search for a site's configuration.
@@ -192,7 +192,7 @@ class SiteFinder:
                 join_normalised(path.parent, name),
                 *(join_normalised(top, relative_name) for top in (site.docs_folder, site.root)),
             ):
-                is_attachment = suffix in _MEDIA_SUFFIXES or _UPLOAD_FOLDERS.search(file.as_posix())
+                is_attachment = suffix in _MEDIA_SUFFIXES or UPLOAD_FOLDERS.search(file.as_posix())
                 if file in self._linked_paths:
                     break
                 if file in self.unlinked_scaffolding or (
