@@ -231,15 +231,18 @@ def python_options() -> tuple[str, ...]:
     """Choose uv's own Python, which no upgrade of the system replaces, or the system's if uv gets none."""
     own = ("--python", f"{PYTHON}+gil", "--managed-python")
     print("Looking for Python. The first time, uv downloads it.", flush=True)
-    # Windows deletes all that the Microsoft Store's Python has written when that is uninstalled.
-    if IS_WINDOWS or _is_fitting(*own):
+    # uv finds an installed Python by "+gil", but downloads none by that name.
+    download = _try_uv("python", "install", "--no-bin", "--no-registry", PYTHON)
+    if _is_fitting(*own):
         return own
-    for python in _list_system_pythons():
+    # Windows deletes all that the Microsoft Store's Python has written when that is uninstalled.
+    for python in () if IS_WINDOWS else _list_system_pythons():
         if _is_fitting("--python", python):
             print(f"uv has no Python of its own, so pkn uses {python}.")
             print("If an upgrade of your system removes it, run this again.", flush=True)
             return ("--python", python)
     raise Failed(
+        f"{download.stderr}"
         f"uv cannot download Python {PYTHON}, and none on this computer fits: pkn needs one with SQLite 3.36"
         " or newer that is not free-threaded. Nothing has changed.\nBehind a proxy, set HTTPS_PROXY first."
     )
@@ -252,7 +255,7 @@ def _list_system_pythons() -> list[str]:
 
 
 def _is_fitting(*options: str) -> bool:
-    return _uv("run", "--no-project", *options, "python", "-I", "-c", FITNESS_CHECK)
+    return _try_uv("run", "--no-project", *options, "python", "-I", "-c", FITNESS_CHECK).returncode == 0
 
 
 def _build(folder: Path) -> tuple[Path, str]:
@@ -351,6 +354,12 @@ def _swap(one: Path, other: Path) -> None:
 def _uv(*words: str, **variables: str) -> bool:
     command = [os.environ["UV"], "--quiet", *words]
     return subprocess.run(command, cwd=SOURCE, env=os.environ | variables).returncode == 0
+
+
+def _try_uv(*words: str) -> subprocess.CompletedProcess[str]:
+    """Run uv for something that may fail, without showing its error."""
+    command = [os.environ["UV"], "--quiet", "--color=never", *words]
+    return subprocess.run(command, cwd=SOURCE, capture_output=True, encoding="utf-8", errors="replace")
 
 
 def _ask_uv(*words: str) -> str:

@@ -7,8 +7,10 @@ import runpy
 import shutil
 import subprocess
 import sys
+import threading
 import urllib.request
 from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from urllib.parse import urlencode
 
@@ -94,41 +96,61 @@ class Colleague(Account):
 
 
 @pytest.mark.needs("posix")
+@pytest.mark.parametrize("installed", ["uv's own", "the system's", "none"])
+def test_the_real_uv_is_asked_for_its_own_python_first(tmp_path, monkeypatch, capfd, installed):
+    asked = []
+
+    class Mirror(BaseHTTPRequestHandler):
+        def do_GET(self):
+            asked.append(self.path)
+            self.send_error(404)
+
+        def log_message(self, *_):
+            pass
+
+    uv, python = Path(sys.executable).with_name("uv"), Path(sys.executable).resolve()
+    (programs := tmp_path / "bin").mkdir()
+    (managed := tmp_path / "managed").mkdir()
+    if installed == "uv's own":
+        [download] = json.loads(
+            subprocess.check_output(
+                [uv, "python", "list", "3.15", "--only-downloads", "--output-format", "json"]
+            )
+        )[:1]
+        (own := managed / download["key"] / "bin").mkdir(parents=True)
+        shutil.copy(python, own / "python3.15")
+        (own.parent / "lib").symlink_to(python.parents[1] / "lib")
+    if installed != "none":
+        (programs / "python3.15").symlink_to(python)
+    with HTTPServer(("127.0.0.1", 0), Mirror) as mirror, monkeypatch.context() as patch:
+        threading.Thread(target=mirror.serve_forever, args=(0.02,), daemon=True).start()
+        for name in [name for name in os.environ if name.startswith(("UV_", "VIRTUAL_ENV", "XDG_"))]:
+            patch.delenv(name)
+        settings = {"UV": uv, "HOME": tmp_path, "PATH": programs, "UV_PYTHON_INSTALL_DIR": managed}
+        settings |= {"UV_PYTHON_INSTALL_MIRROR": f"http://127.0.0.1:{mirror.server_port}", "no_proxy": "*"}
+        for name, value in settings.items():
+            patch.setenv(name, str(value))
+        start = runpy.run_path(shutil.copy(REPOSITORY / "start.py", tmp_path))
+        try:
+            chosen = start["python_options"]()[-1]
+        except start["Failed"] as failure:
+            chosen = str(failure)
+        mirror.shutdown()
+    assert bool(asked) == (installed != "uv's own") and not capfd.readouterr().err
+    assert {"uv's own": "--managed-python", "the system's": "python3.15", "none": "404"}[installed] in chosen
+
+
 @pytest.mark.parametrize(
-    ("own", "installed", "chosen"),
+    "fault",
     [
-        ("sound", {"python3.15": "sound"}, "--managed-python"),
-        ("missing", {"python3": "sound", "python3.15": "sound"}, "python3.15"),
-        ("missing", {"python3.15": "free-threaded", "python3": "sound"}, "python3"),
-        ("missing", {"python3.15": "old-sqlite"}, None),
+        "import sysconfig; sysconfig.get_config_vars()['Py_GIL_DISABLED'] = 1",
+        "import sqlite3; sqlite3.sqlite_version_info = (3, 35, 5)",
     ],
 )
-def test_uvs_own_python_comes_first_and_unfit_ones_are_passed_over(
-    tmp_path, monkeypatch, own, installed, chosen
-):
-    faults = {
-        "sound": "pass",
-        "missing": "raise SystemExit(2)",
-        "free-threaded": "import sysconfig; sysconfig.get_config_vars()['Py_GIL_DISABLED'] = 1",
-        "old-sqlite": "import sqlite3; sqlite3.sqlite_version_info = (3, 35, 5)",
-    }
-    for name, state in {"3.15+gil": own, **installed}.items():
-        (tmp_path / name).write_text(faults[state] + "\n")
-    listing = json.dumps([{"path": name} for name in installed])
-    # The fifth word of `uv --quiet run` names the Python, and the last is its program.
-    (uv := tmp_path / "uv").write_text(
-        f"""#!/bin/sh\n[ "$2" = python ] && echo '{listing}' && exit\nfor last; do :; done\n"""
-        f"""exec "{sys.executable}" -c "$(cat "{tmp_path}/$5"); $last"\n"""
-    )
-    uv.chmod(0o755)
-    monkeypatch.setenv("UV", str(uv))
+def test_an_unfit_python_is_passed_over(fault):
     start = runpy.run_path(str(REPOSITORY / "start.py"))
     assert start["OLDEST_SQLITE"] == OLDEST_SQLITE
-    if chosen is None:
-        with pytest.raises(start["Failed"], match="none on this computer fits"):
-            start["python_options"]()
-    else:
-        assert start["python_options"]()[-1] == chosen
+    assert subprocess.run([sys.executable, "-c", f"{fault}; {start['FITNESS_CHECK']}"]).returncode == 1
 
 
 @pytest.mark.long
