@@ -1,5 +1,6 @@
 """Vectors of the changes of a circle with several admins."""
 
+from dataclasses import replace
 from typing import Any
 
 from pkn_protocol.records.codec import countersign_device, sign_record
@@ -13,6 +14,7 @@ from pkn_protocol.teams.changes import (
     Add,
     Change,
     Former,
+    GuestRequest,
     Key,
     Link,
     Lost,
@@ -34,6 +36,7 @@ DEVICES = {name: Ed25519Key.from_seed(name.encode() * 31 + b".") for name in "AB
 """A small letter is a second device."""
 PEOPLE = {name: AuthorId(key.public) for name, key in AUTHORS.items()}
 CIRCLE, SECRET = named_circle(PEOPLE["A"], "aero"), bytes(range(32))
+LINK_KEY = b"L" * 32
 STORIES = {
     "A-B B-A": "CD",
     "A-D B*D": "ABC",
@@ -202,6 +205,37 @@ def answer(story: str, sender: str, receiver: str, is_witness: bool) -> dict[str
     }
 
 
+def links(name: str, *steps: tuple[str, Act]) -> dict[str, Any]:
+    """A opens a link for one person, and then each step is done by its person."""
+    log = signed(founded(), "A", Link(LINK_KEY, TIME, uses=1))
+    for who, act in steps:
+        log = signed(log, who, act)
+    team = LogCircle(log, {})
+    states = {guest: team.request_state(LINK_KEY, PEOPLE[guest]) for guest in "EF"}
+    return {
+        "name": name,
+        "blocks": [one.block.hex() for one in _after_start(log)],
+        "uses_left": team.uses_left(LINK_KEY),
+        "guests": [[PEOPLE[guest].hex(), int(state)] for guest, state in states.items() if state is not None],
+    }
+
+
+def link_stories() -> list[dict[str, Any]]:
+    used = ("A", Add(PEOPLE["E"], "E", link=LINK_KEY))
+    asked = ("B", GuestRequest(LINK_KEY, PEOPLE["F"], "F"))
+    refusal = GuestRequest(LINK_KEY, PEOPLE["F"], "F", refused=True)
+    return [
+        links("an unused link"),
+        links("E takes its use", used),
+        links("F waits", used, asked),
+        links("C lets F in", used, asked, ("C", Add(PEOPLE["F"], "F"))),
+        links("C refuses F", used, asked, ("C", refusal)),
+        links("a plain member's refusal does not count", used, asked, ("D", refusal)),
+        links("a refusal for another link", used, asked, ("C", replace(refusal, key=bytes(32)))),
+        links("the link is ended while F waits", used, asked, ("A", Link(LINK_KEY, 0, uses=1))),
+    ]
+
+
 def _after_start(log: ChangeLog) -> list[Change]:
     return log.between(founded().heads, log.heads)
 
@@ -228,6 +262,7 @@ def files() -> dict[str, Any]:
             *(rules(story, _after_start(played(story))) for story in RULES),
             rules("invalid changes", invalid_changes()),
         ],
+        "links": link_stories(),
         "answers": [answer(*one) for one in ANSWERS],
         "key": {
             "secret": SECRET.hex(),
