@@ -17,7 +17,8 @@ from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, member_name, named_circle
+from pkn_protocol.records.names import CIRCLE_NAME_BYTES, member_name
+from pkn_protocol.records.rosters import named_circle
 from pknd.base.advice import join_command
 from pknd.base.errors import DomainError
 from pknd.items.references import find_record

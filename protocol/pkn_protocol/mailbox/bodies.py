@@ -30,7 +30,7 @@ from pkn_protocol.mailbox.files import (
 from pkn_protocol.records.cbor import CidLink
 from pkn_protocol.records.ids import CID_BYTES, KEY_BYTES, AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import AUDIENCE_BYTES
-from pkn_protocol.records.rosters import MEMBER_NAME_BYTES, member_name
+from pkn_protocol.records.names import MEMBER_NAME_BYTES, member_name, read_member_name
 from pkn_protocol.records.signing import SIGNATURE_BYTES
 from pkn_protocol.teams.changes import CHANGE_BYTES
 from pkn_protocol.teams.log import MAX_CHANGES
@@ -221,7 +221,7 @@ def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> Message
             cover.secret, derive_key(b"guest", *guest), proof
         ):
             raise BadFile("the guest has not proved the link")
-        return Knock(member_name(fields.text("name", MEMBER_NAME_BYTES, least=0)), proof, record)
+        return Knock(read_member_name(fields.text("name", MEMBER_NAME_BYTES, least=0)), proof, record)
 
 
 def make_knock(link_secret: bytes, name: str, author: AuthorId, device: DeviceId, record: bytes) -> Knock:

@@ -16,7 +16,7 @@ from pkn_protocol.records.circles import EpochKey, circle_granted, only_member
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import member_name
+from pkn_protocol.records.names import member_name
 from pkn_protocol.values import value_class
 
 SET_PREFIX = "several people "

@@ -15,15 +15,14 @@ from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.limits import KIND_BYTES, TIME_MOST
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Unknown
-from pkn_protocol.records.rosters import (
+from pkn_protocol.records.names import (
     CIRCLE_NAME_BYTES,
-    MAX_EPOCHS,
     MEMBER_NAME_BYTES,
     is_circle_name,
     member_name,
-    name_in,
-    named_circle,
+    read_member_name,
 )
+from pkn_protocol.records.rosters import MAX_EPOCHS, name_in, named_circle
 from pkn_protocol.records.signing import SigningKey
 from pkn_protocol.values import value_class
 
@@ -416,7 +415,7 @@ def _read_floor(fields: Fields) -> int | None:
 
 def _read_name(fields: Fields) -> str:
     # Printable characters differ among versions of Unicode, so a name must not decide on validity.
-    return member_name(fields.text("name", MEMBER_NAME_BYTES, least=0))
+    return read_member_name(fields.text("name", MEMBER_NAME_BYTES, least=0))
 
 
 def _act_fields(act: Act) -> dict[str, Value | None]:

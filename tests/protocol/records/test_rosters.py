@@ -1,5 +1,6 @@
 """Rosters of named circles: whatever the order in which they come, the circle is the same."""
 
+import unicodedata
 from dataclasses import replace
 from itertools import permutations
 
@@ -13,10 +14,10 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.membership import Membership, mark
 from pkn_protocol.records.model import Grant, Record, Unknown
+from pkn_protocol.records.names import is_circle_name, may_write_circle_name, member_name, read_member_name
 from pkn_protocol.records.rosters import (
     ROSTER_FIELD,
     Roster,
-    is_circle_name,
     name_in,
     named_circle,
     named_circles,
@@ -136,3 +137,15 @@ def test_a_roster_counts_only_in_a_grant_of_its_epoch() -> None:
     good = grant(FIRST, box)
     for record in (grant(SECOND, box), replace(good, extra={}), replace(good, body=Unknown())):
         assert open_roster(record, FIRST) is None
+
+
+def test_a_name_with_a_newer_character_is_read_but_not_written() -> None:
+    for newer in ("\U0001facd", "\U0001faeb"):  # of Unicode 17, and of none so far
+        assert is_circle_name(f"pod {newer}") and not may_write_circle_name(f"pod {newer}")
+        assert (read_member_name(f"Ann {newer}"), member_name(f"Ann {newer}")) == (f"Ann {newer}", "Ann")
+
+
+def test_whatever_this_python_prints_stays_valid_and_nothing_else_is_written() -> None:
+    for char in map(chr, [*range(0x21, 0x3400), *range(0xD700, 0x1E000), *range(0xE0000, 0xE0200)]):
+        was_valid = char.isprintable() and char != "/" and unicodedata.is_normalized("NFC", char)
+        assert may_write_circle_name(char) <= was_valid <= is_circle_name(char), hex(ord(char))

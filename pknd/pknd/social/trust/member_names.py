@@ -8,7 +8,7 @@ from unicodedata import normalize
 
 from pkn_protocol.naming import name_with_key
 from pkn_protocol.records.ids import AuthorId, did_key
-from pkn_protocol.records.rosters import MEMBER_NAME_BYTES, member_name
+from pkn_protocol.records.names import MEMBER_NAME_BYTES, member_name
 from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.values import value_class
 from pknd.social.trust.namesakes import name_skeleton

@@ -20,7 +20,8 @@ from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import may_dial_public_address
 from pkn_protocol.records.limits import NAME_BYTES
-from pkn_protocol.records.rosters import is_circle_name, name_in
+from pkn_protocol.records.names import is_circle_name
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError

@@ -8,10 +8,10 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, did_key
-from pkn_protocol.records.rosters import (
+from pkn_protocol.records.names import (
     CIRCLE_NAME_BYTES,
     MEMBER_NAME_BYTES,
-    is_circle_name,
+    may_write_circle_name,
     member_name,
 )
 from pkn_protocol.teams.team import AnyCircle
@@ -27,11 +27,11 @@ from pknd.social.trust.view import PeopleView
 def validate_circle_name(typed_name: str) -> str:
     """Return a circle's name in normalised form. Raise DomainError if it is invalid or reserved."""
     name = normalize("NFC", " ".join(typed_name.split()))
-    if not is_circle_name(name) or name.startswith("-"):
+    if not may_write_circle_name(name) or name.startswith("-"):
         raise DomainError(
             ErrorCode.BAD_REQUEST,
             f"{typed_name[:80]!r} cannot be the name of a team",
-            f"choose a short name without a slash; it has at most {CIRCLE_NAME_BYTES} bytes",
+            f"choose one without a slash or very new emoji, of at most {CIRCLE_NAME_BYTES} bytes",
         )
     if name.casefold() in RESERVED_NAMES or name.startswith(("did:", "z6Mk")):
         raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means something else", "choose another name")

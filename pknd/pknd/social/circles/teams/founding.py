@@ -6,7 +6,8 @@ from itertools import count
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, named_circle
+from pkn_protocol.records.names import CIRCLE_NAME_BYTES
+from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.changes import Act, Add, Rename
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.social.circles.teams.team_membership import conflict_error
