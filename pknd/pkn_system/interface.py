@@ -410,7 +410,7 @@ class Network(ABC):
 
     @abstractmethod
     def routers(self) -> dict[str, str]:
-        """Map the IPv4 router of each default route to its hardware address, or to "" if that is unknown.
+        """Map each IPv4 router to its hardware address, or to "" if that is unknown or not its alone.
 
         Raise OSError if the routes cannot be read.
         """

@@ -247,12 +247,12 @@ class Linux(Posix):
         return gateway_of_linux(Path("/proc/net/route").read_text("ascii", "replace"))
 
     def routers(self) -> dict[str, str]:
-        from pkn_system.gateways import gateways_of_linux, with_hardware_addresses
+        from pkn_system.gateways import routers_of_linux, with_hardware_addresses
 
         routes, neighbours = (
             Path("/proc/net", name).read_text("ascii", "replace") for name in ("route", "arp")
         )
-        return with_hardware_addresses(gateways_of_linux(routes), neighbours)
+        return with_hardware_addresses(routers_of_linux(routes), neighbours)
 
     def address_events(self) -> socket | None:
         from socket import AF_NETLINK, SOCK_NONBLOCK, SOCK_RAW, socket

@@ -141,13 +141,21 @@ class MacOS(Posix):
     def routers(self) -> dict[str, str]:
         from pkn_system.gateways import (
             command_output,
-            gateways_of_bsd,
+            neighbours_of_macos,
             required_output,
+            routers_of_bsd,
             with_hardware_addresses,
         )
 
-        gateways = gateways_of_bsd(required_output("/usr/sbin/netstat", "-rn", "-f", "inet"))
-        return with_hardware_addresses(gateways, command_output("/usr/sbin/arp", "-an"))
+        gateways = routers_of_bsd(required_output("/usr/sbin/netstat", "-rn", "-f", "inet"))
+        # Newer releases hide or mask the table of `arp`, but keep their own record of each router.
+        listed = command_output("/usr/sbin/scutil", given="list State:/Network/Service/[^/]+/IPv4\n")
+        requests = "".join(f"show {key}\n" for key in listed.split() if key.startswith("State:"))
+        recorded = neighbours_of_macos(command_output("/usr/sbin/scutil", given=requests))
+        routers = with_hardware_addresses(gateways, recorded)
+        if unknown := [router for router, hardware in routers.items() if not hardware]:
+            routers |= with_hardware_addresses(unknown, command_output("/usr/sbin/arp", "-an"))
+        return routers
 
     def has_desktop_proxy(self) -> bool:
         from pkn_system.gateways import command_output

@@ -62,13 +62,13 @@ class WindowsNetwork(Files, Privacy, Processes, Network):
     def routers(self) -> dict[str, str]:
         from pkn_system.gateways import (
             command_output,
-            gateways_of_windows,
             required_output,
+            routers_of_windows,
             with_hardware_addresses,
         )
 
         folder = win32api.GetSystemDirectory()
-        gateways = gateways_of_windows(required_output(f"{folder}\\route.exe", "print", "-4"))
+        gateways = routers_of_windows(required_output(f"{folder}\\route.exe", "print", "-4"))
         return with_hardware_addresses(gateways, command_output(f"{folder}\\arp.exe", "-a"))
 
     def has_desktop_proxy(self) -> bool:

@@ -329,3 +329,41 @@ def test_no_network_is_chosen_beside_the_one_that_she_means(tmp_path: Path) -> N
             assert "only until this computer sleeps" in anna.run("visible", "on", "10.8.0.0/24").stderr
             assert chosen() == {"10.8.0.0/24": True}
             assert "only until this computer sleeps" in browse(anna, "/machine")
+
+
+def chosen_ranges(machine: Machine) -> list[str]:
+    networks = machine.get("visibility")["networks"]
+    return [network["addresses"] for network in networks if network["chosen"] and network["here"]]
+
+
+def test_a_vpn_is_not_chosen_and_her_home_stays_chosen_beside_it(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        anna = net.laptop("Anna", net.home())
+        anna.namespace.ip(
+            "link add tun0 up type veth peer name far",
+            "link set far up",
+            "address add 10.8.0.77/24 dev tun0",
+            "route add 198.51.100.7 via 192.168.1.1",
+            "route replace default via 10.8.0.1",
+        )
+        with running(anna):
+            assert chosen_ranges(anna) == ["192.168.1.0/24"]
+        anna.namespace.ip(
+            "link delete tun0", "route delete 198.51.100.7", "route add default via 192.168.1.1"
+        )
+        with running(anna):
+            assert chosen_ranges(anna) == ["192.168.1.0/24"]
+
+
+def test_two_offices_with_one_router_address_are_two_networks(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        first, second = net.home(), net.home()
+        for office in first, second:
+            office.namespace.ip("link set lan address 00:00:5e:00:01:01")
+        anna = net.laptop("Anna", first)
+        with running(anna):
+            assert chosen_ranges(anna) == ["192.168.1.0/24"]
+        net.move(anna, second)
+        with running(anna):
+            assert not chosen_ranges(anna)
+            assert "you are hidden in 192.168.1.0/24" in " ".join(anna.run("peers").stderr.split())

@@ -10,6 +10,7 @@ from pkn_protocol.control import visibility as shapes
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.reach.addresses import is_loopback, is_public
+from pkn_system.gateways import is_shared_hardware
 from pknd.base.errors import DomainError
 from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.network.peers.interfaces import lies_in
@@ -64,9 +65,11 @@ class Discoverability:
                 self._choose(self._main_networks())
             await self._save()
         else:
-            self._is_answered = saved["answered"]
             for network_id, addresses, router, time in saved["chosen"]:
-                self._chosen[network_id] = shapes.Network(network_id, addresses, router, chosen=time)
+                # Earlier releases took such an address for the mark of one network.
+                if not is_shared_hardware(router):
+                    self._chosen[network_id] = shapes.Network(network_id, addresses, router, chosen=time)
+            self._is_answered = saved["answered"] and bool(self._chosen or not saved["chosen"])
         await self._forget_rented_networks()
         self._applied = (self._config.config.hidden, self._chosen_here())
 
@@ -93,6 +96,13 @@ class Discoverability:
 
     def network_of(self, host: str) -> LocalNetwork | None:
         return next((network for network in self._present if lies_in(host, network.subnets)), None)
+
+    def doubted_range(self) -> str:
+        """Name the network in which this machine hides because it cannot recognise it, if there is one."""
+        is_hidden = self._config.config.hidden is None and not self._chosen_here()
+        return next(
+            (each.range for each in self._main_networks() if is_hidden and not each.is_recognisable), ""
+        )
 
     def present_ids(self) -> set[str]:
         return {network.id for network in self._present}
@@ -193,10 +203,10 @@ class Discoverability:
     def _chosen_here(self) -> list[LocalNetwork]:
         return [network for network in self._present if network.id in self._chosen]
 
-    def _linked_networks(self) -> list[LocalNetwork]:
+    def _linked_networks(self, *, with_tunnels: bool = True) -> list[LocalNetwork]:
         """List the networks with a router, or else all. The others are mostly for VPNs and containers."""
-        linked = [network for network in self._present if network.has_link]
-        return [network for network in linked if network.router] or linked
+        linked = [each for each in self._present if each.has_link and (with_tunnels or not each.is_tunnel)]
+        return [network for network in linked if network.is_routed] or linked
 
     @property
     def _is_server(self) -> bool:
@@ -212,10 +222,12 @@ class Discoverability:
         config = self._config.config
         if config.public_address or (config.helper and not config.mdns):
             return False
-        return not network.is_public or (bool(network.router) and not self._is_server)
+        return not network.is_public or (network.is_routed and not self._is_server)
 
     def _main_networks(self) -> list[LocalNetwork]:
-        return list(filter(self._may_be_own, self._linked_networks()))
+        networks = list(filter(self._may_be_own, self._linked_networks(with_tunnels=False)))
+        # Whatever a tunnel is called, its router has no hardware address.
+        return [network for network in networks if network.is_recognisable] or networks
 
     async def _forget_rented_networks(self) -> None:
         """Undo the first start's choice on a server, whose settings are made only after that start."""
@@ -239,7 +251,7 @@ class Discoverability:
     def _unchosen_candidates(self) -> list[LocalNetwork]:
         # A cable and Wi-Fi may lead into the same network.
         by_id = {network.id: network for network in self._candidates() if network.id not in self._chosen}
-        return sorted(by_id.values(), key=lambda network: not network.router)
+        return sorted(by_id.values(), key=lambda network: not network.is_routed)
 
     def _candidates(self) -> list[LocalNetwork]:
         """List what "this network" may mean: those with unknown computers, or else the main ones."""

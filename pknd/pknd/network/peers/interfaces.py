@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback
 from pkn_system import system
 from pknd.base.libraries.registry import LibraryError, loading_libraries
@@ -17,6 +18,10 @@ _MAX_ANNOUNCED_IPV6 = 2
 LINK_LOCAL_PREFIX = "169.254."
 _SELF_ASSIGNED_PREFIXES = (LINK_LOCAL_PREFIX, "192.0.0.")
 """Prefixes of the addresses that a system gives itself where the network has no IPv4 (RFC 3927, 7335)."""
+_TUNNEL = lazy_pattern(
+    r"(?i)^(?:u?tun|tap|ppp|wg|ipsec|zt|gpd|cscotun)|vpn|tunnel|wintun|\btap-|wireguard|tailscale"
+    r"|zerotier|nordlynx|anyconnect|pangp|fortinet"
+)
 
 Subnet = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
@@ -107,8 +112,20 @@ def subnets_by_adapter() -> dict[str, list[Subnet]]:
             if isinstance(ip.ip, str):
                 subnets.append(ipaddress.IPv4Interface((ip.ip, ip.network_prefix)))
             elif ip.ip[0] in _ipv6_addresses(adapter):
-                subnets.append(ipaddress.IPv6Interface((ip.ip[0], ip.network_prefix)))
+                subnets.append(ipaddress.IPv6Interface((ip.ip[0], _link_prefix(ip.network_prefix))))
     return by_adapter
+
+
+def _link_prefix(length: int) -> int:
+    """DHCPv6 gives a single address, but its link has the usual prefix all the same (RFC 7421)."""
+    return 64 if length == 128 else length
+
+
+def tunnel_names() -> set[str]:
+    """Name the adapters that belong to a VPN, by what systems and VPN programs call them."""
+    return {
+        adapter.name for adapter in list_adapters() if _TUNNEL.search(f"{adapter.name} {adapter.nice_name}")
+    }
 
 
 def lies_in(host: str, subnets: Iterable[Subnet]) -> bool:

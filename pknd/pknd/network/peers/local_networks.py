@@ -4,17 +4,22 @@ import asyncio
 import socket
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from hashlib import blake2b
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_network
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base import log
-from pknd.network.peers.interfaces import Subnet, is_self_assigned, lies_in, subnets_by_adapter
+from pknd.network.peers.interfaces import Subnet, is_self_assigned, lies_in, subnets_by_adapter, tunnel_names
 
 _DISCARD_PORT = 9
+_COMMON_IPV6 = ip_network("fd00::/48")
+"""The prefix that many routers hand out in place of a random one."""
+_DISTANT_IPV6 = "3fff::1"
+"""An address that is reserved for examples, so that only a default route leads there."""
 _ROUTER_WAITS_SECONDS = (0.05, 0.2, 0.5)
 """The pauses in which a router may answer the system's request for its hardware address."""
 
@@ -27,6 +32,9 @@ class LocalNetwork:
     has_link: bool
     router: str = ""
     router_hardware: str = ""
+    is_routed: bool = False
+    """Whether it has a router. One of IPv6 has no `router`, since the prefix marks its network."""
+    is_tunnel: bool = False
 
     @property
     def range(self) -> str:
@@ -44,7 +52,9 @@ class LocalNetwork:
 
     @property
     def is_recognisable(self) -> bool:
-        return bool(self.router_hardware) or not self.router
+        if self.router:
+            return bool(self.router_hardware)
+        return self.subnets[0].ip not in _COMMON_IPV6
 
     @property
     def is_public(self) -> bool:
@@ -84,11 +94,25 @@ async def read_networks(
 
 def _list_networks() -> list[LocalNetwork]:
     routers = system.routers()
+    tunnels = tunnel_names()
+    routed_ipv6 = _routed_ipv6_address()
     return [
-        network
+        replace(
+            network,
+            is_routed=bool(network.router) or lies_in(routed_ipv6, network.subnets[:1]),
+            is_tunnel=adapter in tunnels,
+        )
         for adapter, subnets in subnets_by_adapter().items()
         for network in _networks_of(subnets, routers, has_link=system.has_carrier(adapter))
     ]
+
+
+def _routed_ipv6_address() -> str:
+    """Return the own address that the default route of IPv6 uses, if there is one. Nothing is sent."""
+    with suppress(OSError), socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as probe:
+        probe.connect((_DISTANT_IPV6, _DISCARD_PORT))
+        return str(probe.getsockname()[0])
+    return ""
 
 
 def _networks_of(
@@ -109,7 +133,8 @@ def _address_unknown_routers(networks: list[LocalNetwork], asks_public: bool) ->
     unknown = [
         network.router
         for network in networks
-        if network.has_link and not network.is_recognisable and (asks_public or not network.is_public)
+        if network.has_link and network.router and not network.router_hardware
+        if asks_public or not network.is_public
     ]
     for router in unknown:
         # A router that cannot be addressed stays unknown.

@@ -86,7 +86,7 @@ class _Link(NamedTuple):
     interfaces: list[str]
     announced_addresses: list[str]
     askers: Sequence[Subnet] | None
-    """The subnets whose questions are answered, or None if this machine has no other adapter."""
+    """The subnets whose packets count, or None if the adapter is unknown."""
 
 
 def blinded_id(key: bytes, instance: str) -> bytes:
@@ -248,12 +248,11 @@ class LocalDiscovery:
         groups: dict[tuple[str, bool], list[str]] = {}
         for address in addresses:
             groups.setdefault((adapter_of.get(address, ""), is_ipv6(address)), []).append(address)
-        has_several = len({adapter for adapter, _ in groups}) > 1
         return [
             _Link(
                 interfaces,
                 [address for address in announced_addresses if adapter_of.get(address, "") == adapter],
-                self._subnets_by_adapter.get(adapter, []) if has_several else None,
+                self._subnets_by_adapter.get(adapter),
             )
             for (adapter, _), interfaces in groups.items()
         ]

@@ -21,7 +21,7 @@ from zeroconf import Error as ZeroconfError
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
 from pkn_protocol.reach.addresses import is_ipv6
-from pknd.network.peers.interfaces import Subnet, lies_in
+from pknd.network.peers.interfaces import LINK_LOCAL_PREFIX, Subnet, lies_in
 
 _RESOLVE_TIMEOUT_MS = 3000
 _RESPONSE_FLAG = 0x80
@@ -44,8 +44,8 @@ class InstanceListener(Protocol):
     def on_removed(self, name: str) -> None: ...
 
 
-class _QuestionFilter(asyncio.DatagramProtocol):
-    """Filter that keeps the questions of other networks from a responder, which hears all adapters."""
+class _LinkFilter(asyncio.DatagramProtocol):
+    """Filter that keeps other networks from zeroconf, which hears any sender (RFC 6762, 5.5 and 11)."""
 
     def __init__(self, responder: Any, subnets: Sequence[Subnet], adapter_indexes: set[int]) -> None:
         self._responder = responder
@@ -56,7 +56,8 @@ class _QuestionFilter(asyncio.DatagramProtocol):
         is_response = len(data) > 2 and data[2] & _RESPONSE_FLAG
         # A link-local sender of IPv6 comes with the index of its adapter.
         is_on_link = len(addr) > 3 and addr[3] in self._adapter_indexes
-        if is_response or is_on_link or lies_in(addr[0], self._subnets):
+        has_crossed_no_router = addr[0].startswith((LINK_LOCAL_PREFIX, "fe80:"))
+        if (is_response and has_crossed_no_router) or is_on_link or lies_in(addr[0], self._subnets):
             self._responder.datagram_received(data, addr)
 
     def error_received(self, exc: Exception) -> None:
@@ -72,7 +73,7 @@ class MdnsTransport(RecordUpdateListener):
         self._exit_stack = AsyncExitStack()
 
     async def open(self, interfaces: list[str], askers: Sequence[Subnet] | None = None) -> None:
-        """Begin to listen, and answer only the `askers`, if given. Call `close` even if this fails."""
+        """Begin to listen, and heed only the `askers`, if given. Call `close` even if this fails."""
         version = IPVersion.V6Only if all(map(is_ipv6, interfaces)) else IPVersion.V4Only
         with _as_os_error():
             self._responder = AsyncZeroconf(interfaces=interfaces, ip_version=version)
@@ -90,10 +91,8 @@ class MdnsTransport(RecordUpdateListener):
         if askers is not None:
             sockets = self._responder.zeroconf.engine
             indexes = {sender.sock_name[3] for sender in sockets.senders if sender.is_ipv6} - {0}
-            for reader in sockets.readers:
-                reader.transport.set_protocol(
-                    _QuestionFilter(reader.transport.get_protocol(), askers, indexes)
-                )
+            for reader in (*sockets.readers, *self._querier.zeroconf.engine.readers):
+                reader.transport.set_protocol(_LinkFilter(reader.transport.get_protocol(), askers, indexes))
 
     async def announce(
         self, instance: str, addresses: list[bytes], port: int, properties: dict[str, str]

@@ -16,8 +16,10 @@ from pkn_system.gateways import (
     gateway_of_bsd,
     gateway_of_linux,
     gateway_of_windows,
-    gateways_of_bsd,
+    neighbours_of_macos,
     required_output,
+    routers_of_bsd,
+    routers_of_windows,
     with_hardware_addresses,
 )
 from pknd.network.port_mapping.datagrams import NatPmpClient, PcpClient
@@ -148,6 +150,17 @@ async def test_a_reply_does_not_swallow_a_cancellation() -> None:
             "02:fc:00:00:00:05",
         ),
         ("10.0.0.1  0x1  0x0  00:00:00:00:00:00  *  eth0\n", ""),
+        *(
+            (f"? (10.0.0.1) at {shared} on en0\n", "")
+            for shared in ("0:0:5e:0:1:1", "00-00-0c-07-ac-0a", "2:0:0:0:0:0")
+        ),
+        (
+            neighbours_of_macos(
+                "<dictionary> {\n  Router : 10.8.0.1\n}\n<dictionary> {\n"
+                "  ARPResolvedHardwareAddress : 3c:a6:0f:00:20:05\n  ARPResolvedIPAddress : 10.0.0.1\n}\n"
+            ),
+            "3c:a6:f:0:20:5",
+        ),
         ("? (10.0.0.1) at 2:fc:0:0:0:5 on en0 ifscope [ethernet]\n", "2:fc:0:0:0:5"),
         ("? (10.0.0.1) at (incomplete) on en0\n? (10.0.0.2) at 2:fc:0:0:0:5 on en0\n", ""),
         (
@@ -158,7 +171,13 @@ async def test_a_reply_does_not_swallow_a_cancellation() -> None:
 )
 def test_a_routers_hardware_address_is_read_on_each_system(table: str, hardware: str) -> None:
     routes = "default   10.0.0.1   UGScg   en0\ndefault   link#17   UCSIg   utun3\n"
-    assert with_hardware_addresses(gateways_of_bsd(routes), table) == {"10.0.0.1": hardware}
+    assert with_hardware_addresses(routers_of_bsd(routes), table) == {"10.0.0.1": hardware}
+
+
+def test_a_vpn_leaves_the_route_to_its_server() -> None:
+    windows = "  0.0.0.0  0.0.0.0  10.8.0.1  10.8.0.6  5\n  198.51.100.7  255.255.255.255  192.168.1.1  192.168.1.23  25\n"  # noqa: E501
+    bsd = "default  10.8.0.1  UGScg  utun4\n198.51.100.7/32  192.168.1.1  UGSc  en0\n10.8.0.1  10.8.0.6  UH  utun4\n"  # noqa: E501
+    assert routers_of_windows(windows) == routers_of_bsd(bsd) == ["10.8.0.1", "192.168.1.1"]
 
 
 @pytest.mark.parametrize("program", ["print('Routing tables'); raise SystemExit(1)", "pass"])
