@@ -216,7 +216,12 @@ def test_one_long_row_does_not_multiply_the_work_for_a_table(lay_out, gap: str) 
 
 def test_a_cell_of_countless_accents_is_measured_once(monkeypatch: pytest.MonkeyPatch) -> None:
     measured = list[int]()
-    monkeypatch.setattr("wcwidth.wcswidth", lambda text: measured.append(len(text)) or wcswidth(text))
+
+    def measure(text: str) -> int:
+        measured.append(len(text))
+        return wcswidth(text)
+
+    monkeypatch.setattr("wcwidth.wcswidth", measure)
     text = f"Name,Note\nBolt,{'e' * 100}{'\u0301' * 2000}\n"
     assert "".join(csv_lines(text, 80)).count("\u0301") == 2000
     assert sum(measured) < 20 * len(text)

@@ -42,9 +42,9 @@ def lenient_uses(file: Path) -> Iterator[str]:
         for node in nodes
         if isinstance(node, ast.Call) and any("db" in ast.unparse(arg) for arg in node.args)
     }
-    for node in nodes:
-        is_lenient = isinstance(node, ast.Attribute) and node.attr in LENIENT and node not in settings
-        if is_lenient and ast.unparse(node.value) not in ("presence", "entry", "files", "setting"):
+    for node in (node for node in nodes if isinstance(node, ast.Attribute) and node not in settings):
+        is_strict = ast.unparse(node.value) in ("presence", "entry", "files", "setting")
+        if node.attr in LENIENT and not is_strict:
             yield f"{file.name}:{node.attr}"
 
 
