@@ -323,6 +323,7 @@ class BatchWriter:
         is_shown = scan.verdict(number).shown_by and not scan.is_merely_linked(number, draft.parsed)
         if is_shown or scan.sites.is_table_of_contents(path):
             return replace(draft, is_attached=True)
+        draft = replace(draft, is_linked=bool(scan.verdict(number).shown_by))
         return draft if self._keeps_notes else draft.with_usual_kind()
 
     def _report_notices(self, number: int, draft: UnsignedVersion, notice: str | None) -> None:

@@ -12,8 +12,9 @@ from pkn_protocol.records.paths import TOP, UNFIT, typed_path
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.media.pages.converter import page_name
 from pknd.importing.job import ImportJob
-from pknd.items.sources.circle_items import match_files
+from pknd.items.sources.circle_items import find_ended_files, match_files
 from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record, stored_versions
 
 
@@ -42,12 +43,14 @@ def choose_documents(db: sqlite3.Connection, job: ImportJob, paths: Sequence[Pat
     as_pages = {number: (folders[number], page_name(path)) for number, path in documents.items()}
     files = match_files(db, request.audience, as_files)
     pages = match_files(db, request.audience, as_pages)
+    # As a file it is left out, since an admin has erased it or it was moved away.
+    ended = find_ended_files(db, request.audience, as_files) if documents else set()
     # The next upload could not tell two pages of one name apart.
     page_paths = Counter(path.with_suffix("") for path in paths if is_word_file(path) or path.suffix == ".md")
     converts_new = request.documents and name_in(request.audience) is not None
 
     def is_converted(number: int, path: Path) -> bool:
-        if page_paths[path.with_suffix("")] > 1:
+        if page_paths[path.with_suffix("")] > 1 or (number in ended and number not in pages):
             return False
         if number in pages:
             return _has_linked_to(db, pages[number], path.name)
@@ -57,6 +60,7 @@ def choose_documents(db: sqlite3.Connection, job: ImportJob, paths: Sequence[Pat
 
 
 def _has_linked_to(db: sqlite3.Connection, page: Cid, name: str) -> bool:
-    """Tell whether any version of a page links to a file of this name, as a converted one does."""
+    """Tell whether any version of a page has a file of this name attached, as a converted one does."""
     linked = {cid for version in stored_versions(db, page) for cid in linked_ids(db, version.record)}
-    return any(body_of(file.record).name == name for cid in linked if (file := get_record(db, cid)))
+    files = (get_record(db, cid) for cid in linked if state_of(db, cid).is_attached)
+    return any(body_of(file.record).name == name for file in files if file)

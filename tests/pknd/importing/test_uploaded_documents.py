@@ -7,6 +7,8 @@ from zipfile import ZipFile
 
 import pytest
 
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.records.ids import cid_text
 from tests.support.authoring import seen
 from tests.support.documents import docx, said, word_file, zipped
@@ -154,3 +156,37 @@ async def test_a_linked_document_still_gets_the_readers_of_its_note(tmp_path: Pa
         await imported(ann, folder, audience="trusted")
         await settle()
         assert not await items(ben) and set(await items(ann)) == {"Diary", "Wages."}
+
+
+async def test_a_linked_document_follows_its_note_out_and_back(tmp_path: Path) -> None:
+    files = {"diary.md": "# Diary\n\n[wages](HR/wages.docx)\n", "HR/wages.docx": docx("Wages.")}
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        await imported(ann, write(tmp_path / "in", files), audience="private")
+        for audience, expected in ("trusted", {"Diary", "Wages."}), ("private", set()):
+            [diary] = (await items(ann))["Diary"]
+            await ann.daemon.items.audience_changer.change(
+                diary.item, ReadersRequest(audience, confirmed=True)
+            )
+            await settle()
+            assert set(await items(ben)) == expected
+
+
+async def test_an_erased_document_does_not_return_as_a_page(tmp_path: Path) -> None:
+    files = OFFICE | {"office/wages-2026.docx": docx("Salaries")}
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        await upload(browser, files, converts=False)
+        erasure = RetractRequest(((await tree(ann))["/wages-2026.docx"],), archive=True)
+        async for _ in ann.daemon.items.service.retract_all(erasure):
+            pass
+        await upload(browser, files)
+        assert set(await tree(ann)) == FILES
+
+
+async def test_a_document_does_not_overwrite_the_page_that_links_to_it(tmp_path: Path) -> None:
+    files = {"office/Budget.md": "# Budget\n\n[form](Budget.docx)\n", "office/Budget.docx": docx("Form.")}
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        await upload(browser, files)
+        before = await tree(ann)
+        await upload(browser, {"Budget.docx": docx("New form.")})
+        assert await tree(ann) == before
+        assert "[form]" in str((await seen(ann.daemon, before["/Budget.md"])).text)

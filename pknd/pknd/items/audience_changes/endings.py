@@ -66,9 +66,9 @@ def plan_leftover_attachments(
         replaced.id for replaced in (plan.item, *plan.attachments) if replaced.fate is not OriginalFate.STAYS
     ]
     linked_items = set(plan.targets.values()) - {attachment.id for attachment in plan.attachments}
-    return plan_attachments(
-        db, plan.retracted, people, (*ending_items, *plan.erased), dict.fromkeys(linked_items, plan.audience)
-    )
+    ending = (*ending_items, *plan.erased)
+    copy_audiences = dict.fromkeys(linked_items, plan.audience)
+    return plan_attachments(db, plan.retracted, people, ending, copy_audiences, keeps_documents=True)
 
 
 def draft_closing_versions(

@@ -35,6 +35,7 @@ from pknd.items.links.tables import targets_in
 from pknd.items.links.titles import is_file_link, name_in_link
 from pknd.items.publishing.attachments import (
     MARKUP_SUFFIXES,
+    is_marked_linked,
     is_only_attached,
     orphaned_attachments,
     plan_attachments,
@@ -360,7 +361,12 @@ def _plan_circle_attachments(
         if version is None or place is None or not version.head or place.circle != note.circle:
             continue
         payload = require_item_body(version).payload
-        if place.is_attached or (payload is not None and payload.type.startswith(_EMBEDDED_TYPE_PREFIXES)):
+        is_embedded = payload is not None and payload.type.startswith(_EMBEDDED_TYPE_PREFIXES)
+        if (
+            place.is_attached
+            or is_embedded
+            or (version.record.kind != Kind.PAGE and is_marked_linked(db, cid))
+        ):
             fate = OriginalFate.ERASED if cid in erased else OriginalFate.STAYS
             attachments.append(_plan_replacement(db, version, new_audience, fate, is_attachment=True))
     return attachments

@@ -76,7 +76,7 @@ from pknd.items.versions.own_tags import with_earlier_tags
 from pknd.items.versions.shown_text import fetch_for_display
 from pknd.items.versions.successors import find_replaced_ids, warn_of_concurrent_versions
 from pknd.social.trust.audiences import check_widening, describe_audience, widens_audience
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import current_version, state_of
@@ -440,9 +440,15 @@ class AudienceChanger:
         if replaced is not plan.item:
             body = require_item_body(replaced.version)
             is_listed = store.read_blocking(lambda db: is_listed_document(db, replaced.id, body))
-            draft = replace(draft, is_attached=not is_listed).with_fields(handle=None)
-            # The new readers learn no folder's name but that of the note.
-            return draft.with_fields(path=plan.path) if is_listed else draft
+            draft = replace(draft, is_attached=not is_listed, is_linked=is_listed).with_fields(handle=None)
+            if not is_listed:
+                return draft
+            # New readers learn no folder's name but that of the note.
+            has_new_readers = widens_audience(
+                replaced.version.record.audience or PUBLIC, plan.audience, people
+            )
+            own_path = store.read_blocking(lambda db: state_of(db, replaced.id).path)
+            return draft.with_fields(path=plan.path if has_new_readers else own_path)
         targets = {href: new_ids.get(Cid(target), target) for href, target in plan.targets.items()}
         ids = {
             cid: Cid(new_target)

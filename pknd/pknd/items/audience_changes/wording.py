@@ -541,7 +541,7 @@ def _describe_attachments(
     replaced_ids = {attachment.id for attachment in plan.attachments}
     leftover_attachments = [
         attachment
-        for attachment in plan_attachments(db, plan.retracted, people)
+        for attachment in plan_attachments(db, plan.retracted, people, keeps_documents=True)
         if attachment.stored.record.item_id not in replaced_ids
     ]
     if staying_files := [

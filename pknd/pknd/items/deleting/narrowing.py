@@ -61,15 +61,12 @@ class AttachmentNarrower:
         draft = draft_copy(self._store, attachment.stored, audience, self._publisher.people)
         old_id = attachment.stored.record.item_id
         state = self._store.read_blocking(partial(state_of, item=old_id))
-        if audience == PRIVATE and state.circle is None:
+        is_listed = self._store.read_blocking(lambda db: is_listed_document(db, old_id, attachment.item))
+        if is_listed or (audience == PRIVATE and state.circle is None):
             # An imported picture stays in its folder. Other readers may not know that folder's name.
             draft = draft.with_fields(path=state.path)
-        is_listed = self._store.read_blocking(lambda db: is_listed_document(db, old_id, attachment.item))
-        copy = self._publisher.sign_file(
-            replace(draft, origin=ContentOrigin.REPEATED, is_attached=not is_listed).with_fields(
-                links=attachment.item.links
-            )
-        )
+        draft = replace(draft, origin=ContentOrigin.REPEATED, is_attached=not is_listed, is_linked=is_listed)
+        copy = self._publisher.sign_file(draft.with_fields(links=attachment.item.links))
         history_notes = self._publisher.sign_all(
             self._store.read_blocking(partial(self._draft_history, item=old_id, copy=copy.record))
         )

@@ -7,6 +7,7 @@ from types import MappingProxyType
 
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.file_formats import NOTE_SUFFIXES, document_format
+from pkn_protocol.pages.rules import LINKED_FIELD
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
@@ -26,6 +27,7 @@ from pknd.storage.store.records.lookup import (
     COLUMNS,
     StoredRecord,
     backlinks,
+    get_record,
     stored_from_row,
     stored_versions,
 )
@@ -290,12 +292,17 @@ def is_listed_document(db: sqlite3.Connection, file: Cid, item: Item) -> bool:
     return is_document_or_text(item.payload.type, item.name)
 
 
+def is_marked_linked(db: sqlite3.Connection, file: Cid) -> bool:
+    first = get_record(db, file)
+    return first is not None and first.record.extra.get(LINKED_FIELD) is True
+
+
 def _was_attached_to(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
     """Tell whether a file was published only as an attachment of this note."""
     # In doubt say no: the file would be deleted with the note, and that is final.
     if is_standalone(db, file):
         return False
-    if is_marked_attached(db, file) or _is_trashed_along(state_of(db, file)):
+    if is_marked_attached(db, file) or is_marked_linked(db, file) or _is_trashed_along(state_of(db, file)):
         return True
     # Earlier programs wrote no such field.
     if were_imported_together(db, file, note):

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Concatenate
 
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.pages.rules import ATTACHED_FIELD, MOVED_FIELD, RESCUED_FIELD, may_be_attached
+from pkn_protocol.pages.rules import ATTACHED_FIELD, LINKED_FIELD, MOVED_FIELD, RESCUED_FIELD, may_be_attached
 from pkn_protocol.records.authorship import ASSISTANT_FIELD, OTHERS_FIELD
 from pkn_protocol.records.batches import BATCH_FIELD
 from pkn_protocol.records.cbor import Value
@@ -94,6 +94,8 @@ class UnsignedVersion:
     """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
     """Whether it is a new item, published only because a note embeds it."""
+    is_linked: bool = False
+    """Whether it is a new item that stands in its folder, but has its readers because a note links to it."""
     is_by_others: bool = False
     """Whether others wrote part of the text. If so, new links must not resolve to the user's local files."""
     copied_from: tuple[Cid, ...] = ()
@@ -134,6 +136,8 @@ class UnsignedVersion:
         fields: dict[str, Value] = {}
         if self.is_attached and may_be_attached(self.parsed.kind, self.parsed.name):
             fields[ATTACHED_FIELD] = self.is_attached
+        if self.is_linked:
+            fields[LINKED_FIELD] = self.is_linked
         if self.is_rescued:
             fields[RESCUED_FIELD] = self.is_rescued
         if self.is_move_notice:
