@@ -243,8 +243,8 @@ def python_options() -> tuple[str, ...]:
             return ("--python", python)
     raise Failed(
         f"{download.stderr}"
-        f"uv cannot download Python {PYTHON}, and none on this computer fits: pkn needs one with SQLite 3.36"
-        " or newer that is not free-threaded. Nothing has changed.\nBehind a proxy, set HTTPS_PROXY first."
+        f"uv cannot download Python {PYTHON}. Outside Windows an installed one would do, with SQLite 3.36"
+        " or newer and not free-threaded. Nothing has changed.\nBehind a proxy, set HTTPS_PROXY first."
     )
 
 

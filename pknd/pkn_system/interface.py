@@ -388,6 +388,10 @@ class Network(ABC):
         """Tell whether a network adapter has its link. On most systems, one without has no address."""
         return True
 
+    def is_tunnel(self, adapter: str) -> bool:
+        """Tell whether the system says that an adapter has no link with neighbours, as a VPN's has none."""
+        return False
+
     def allow_rebinding(self, listener: socket) -> None:
         """Let a listening socket bind to a port whose previous connections are still closing.
 

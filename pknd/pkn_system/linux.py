@@ -35,7 +35,7 @@ _NETLINK_ADDRESS_GROUPS = 0x111
 See rtnetlink(7).
 """
 _SIOCGIFFLAGS = 0x8913
-_IFF_RUNNING = 0x40
+_IFF_POINTOPOINT, _IFF_RUNNING, _IFF_NOARP = 0x10, 0x40, 0x80
 """The request for an adapter's flags, and the flag of a working link. See netdevice(7)."""
 _AT_FDCWD = -100
 _AT_SYMLINK_NOFOLLOW = 0x100
@@ -263,6 +263,12 @@ class Linux(Posix):
         return None
 
     def has_carrier(self, adapter: str) -> bool:
+        return bool(self._adapter_flags(adapter) & _IFF_RUNNING)
+
+    def is_tunnel(self, adapter: str) -> bool:
+        return bool(self._adapter_flags(adapter) & (_IFF_POINTOPOINT | _IFF_NOARP))
+
+    def _adapter_flags(self, adapter: str) -> int:
         import fcntl
         import struct
         from socket import SOCK_DGRAM, socket
@@ -271,8 +277,8 @@ class Linux(Posix):
         with suppress(OSError), socket(type=SOCK_DGRAM) as probe:
             reply = fcntl.ioctl(probe, _SIOCGIFFLAGS, struct.pack("16s24x", os.fsencode(adapter)))
             [flags] = struct.unpack_from("16xH", reply)
-            return bool(flags & _IFF_RUNNING)
-        return True
+            return int(flags)
+        return _IFF_RUNNING
 
     def has_desktop_proxy(self) -> bool:
         from pkn_system.gateways import command_output

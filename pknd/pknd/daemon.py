@@ -9,6 +9,7 @@ import asyncio
 import os
 
 from pkn_protocol.control.status import SettingSource
+from pkn_system import presence
 from pkn_system.home import TRACE_FILE_NAME
 from pknd.base import (
     log,
@@ -43,7 +44,7 @@ async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
         DomainError: the daemon cannot start.
     """
     # Keys are on disk before there is a database.
-    keys, _ = open_keys(home.keys, random_bytes=machine.random_bytes, in_use=home.database.exists())
+    keys, _ = open_keys(home.keys, random_bytes=machine.random_bytes, in_use=presence.exists(home.database))
     # An upgrade blocks the event loop, perhaps for minutes.
     with exit_at_sigterm(home.folder / TRACE_FILE_NAME):
         store = Store.open(home.folder)

@@ -19,12 +19,12 @@ GUARDED = """
     storage/store/contents network/devices/joining.py formats/capture/files formats/capture/sites
     formats/capture/notes/export_manifest.py formats/media/pages/dokuwiki.py importing/matching
     importing/held_back importing/round_trip importing/stages/match.py items/publishing/sharing_check.py
-    items/sources/file_matcher.py items/sources/files.py
+    daemon.py items/sources/file_matcher.py items/sources/files.py
     ../../cli/pkn_cli/starting.py ../../cli/pkn_cli/diagnosis/machine.py ../../cli/pkn_cli/commands/doctor.py
 """
 LENIENT = {"exists", "is_file", "is_dir", "is_symlink", "lexists", "isfile", "isdir", "islink", "F_OK"}
 PERMITTED = {
-    "It only asks whether a drive answers at all.": "program.py:exists",
+    "It only asks whether a drive answers at all.": "program.py:exists files.py:is_dir",
     "Reading the file comes next, and reports the error.": """
         regular_files.py:islink folder.py:isdir match.py:isfile""",
     "It looks into a folder that the import has listed, or has reported as unreadable.": """

@@ -16,7 +16,7 @@ from pkn_protocol.records.circles import EpochKey, circle_granted, only_member
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.names import member_name
+from pkn_protocol.records.names import member_name, read_member_name
 from pkn_protocol.values import value_class
 
 SET_PREFIX = "several people "
@@ -121,7 +121,7 @@ def open_readers(grant: Record, epoch: EpochKey) -> ReaderSet | None:
     reader_set = unpack_reader_set(grant.author, circle_granted(grant) or "", packed)
     if reader_set is None:
         return None
-    pairs = zip(sorted(reader_set.readers), map(member_name, names), strict=False)
+    pairs = zip(sorted(reader_set.readers), map(read_member_name, names), strict=False)
     return ReaderSet(grant.author, reader_set.readers, {reader: name for reader, name in pairs if name})
 
 

@@ -13,7 +13,9 @@ _GUESSABLE = (
     *("cp932", "euc_jis_2004", "iso2022_jp_2004", "gb18030", "big5hkscs", "cp949", "iso2022_kr"),
 )
 """The code pages of Windows and East Asia. Among all others, a short text would find a false friend."""
-_DECLARABLE = re.compile(rb"(?i)(?:charset|coding)\s*+[=:]\s*+[\"']?((?:iso|latin|koi8|mac|ibm866)[\w-]*+)")
+_DECLARABLE = re.compile(
+    rb"(?i)(?:charset|coding)\s*+[=:]\s*+[\"']?((?:iso|latin|koi8|(?:x-)?mac|(?:cp|ibm)(?:437|85|866))[\w-]*+)"
+)
 """A further code page that HTML or XML may state. chardet judges whether it does."""
 _UNMARKED_UTF16 = ("utf-16-le", "utf-16-be")
 _SAMPLE_BYTES = 4096

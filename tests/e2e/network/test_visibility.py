@@ -319,9 +319,9 @@ def test_no_network_is_chosen_beside_the_one_that_she_means(tmp_path: Path) -> N
             anna.set("public_address", "pkn.example.org")
             assert not chosen()
             anna.namespace.ip(
-                "link add vpn up type veth peer name far",
+                "link add second up type veth peer name far",
                 "link set far up",
-                "address add 10.8.0.77/24 dev vpn",
+                "address add 10.8.0.77/24 dev second",
                 "route add default via 10.8.0.1 metric 50",
             )
             assert "is in several networks" in anna.run("visible", "on").stderr
@@ -347,6 +347,7 @@ def test_a_vpn_is_not_chosen_and_her_home_stays_chosen_beside_it(tmp_path: Path)
             "route replace default via 10.8.0.1",
         )
         with running(anna):
+            anna.pkn("visible", "on")
             assert chosen_ranges(anna) == ["192.168.1.0/24"]
         anna.namespace.ip(
             "link delete tun0", "route delete 198.51.100.7", "route add default via 192.168.1.1"

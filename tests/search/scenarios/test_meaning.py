@@ -1,6 +1,7 @@
 """Search by meaning, with the real English model."""
 
 import asyncio
+import os
 import random
 import shutil
 import threading
@@ -417,6 +418,7 @@ def test_a_failed_download_leaves_no_older_part_and_names_its_cause(
     blobs = tmp_path / "hub" / f"models--{model.repository.replace('/', '--')}" / "blobs"
     blobs.mkdir(parents=True)
     (part := blobs / f"{model.digests[WEIGHTS_FILE]}.1a2b.incomplete").write_bytes(b"half")
+    os.utime(part, (0, 0))
     monkeypatch.setenv("HF_HUB_OFFLINE", "1")
     with pytest.raises(ModelError, match="HF_HUB_OFFLINE is set"):
         ModelDownload("off").fetch_model(model)

@@ -4,6 +4,7 @@ import asyncio
 import json
 import os
 import ssl
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -33,6 +34,9 @@ from pknd.formats.hub.download import (
     PublishedModel,
     digest_of,
 )
+
+_ABANDONED_PART_SECONDS = 20
+"""Twice the time for which the client waits for a silent server."""
 
 
 class _RoutedTransport(httpx2.BaseTransport):
@@ -91,9 +95,10 @@ def _download(model: PublishedModel, pipes: Pipes, *, is_offline: bool) -> Path:
 
     # A killed download leaves its part, and the client never resumes it.
     cache = Path(constants.HF_HUB_CACHE, repo_folder_name(repo_id=model.repository, repo_type="model"))
-    for digest in model.digests.values():
-        for part in cache.glob(f"blobs/{digest}.*incomplete"):
-            with suppress(OSError):
+    for part in cache.glob("blobs/*.incomplete"):
+        with suppress(OSError):
+            # Another program may be writing a younger one.
+            if part.stat().st_mtime < time.time() - _ABANDONED_PART_SECONDS:  # noqa: TID251 - a child process
                 part.unlink()
     paths = {name: download_verified(name, digest) for name, digest in model.digests.items()}
     return paths[CONFIG_FILE].parent

@@ -14,7 +14,7 @@ from pkn_system.gateways import is_shared_hardware
 from pknd.base.errors import DomainError
 from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.network.peers.interfaces import lies_in
-from pknd.network.peers.local_networks import LocalNetwork, read_networks
+from pknd.network.peers.local_networks import LocalNetwork, is_common_prefix, read_networks
 from pknd.network.peers.service import parse_address
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -51,6 +51,8 @@ class Discoverability:
         self._chosen: dict[str, shapes.Network] = {}
         self._unrecognisable: set[str] = set()
         """The chosen networks whose router is unknown. That choice ends when this machine may have moved."""
+        self._lapsed_ranges: set[str] = set()
+        """The stored choices that no longer count, about which the user is asked again."""
         self._is_answered = False
         self._applied: tuple[bool | None, list[LocalNetwork]] = (config.config.hidden, [])
 
@@ -66,10 +68,12 @@ class Discoverability:
             await self._save()
         else:
             for network_id, addresses, router, time in saved["chosen"]:
-                # Earlier releases took such an address for the mark of one network.
-                if not is_shared_hardware(router):
+                # Earlier releases took these for the marks of one network.
+                if is_shared_hardware(router) or is_common_prefix(addresses):
+                    self._lapsed_ranges.add(addresses)
+                else:
                     self._chosen[network_id] = shapes.Network(network_id, addresses, router, chosen=time)
-            self._is_answered = saved["answered"] and bool(self._chosen or not saved["chosen"])
+            self._is_answered = saved["answered"]
         await self._forget_rented_networks()
         self._applied = (self._config.config.hidden, self._chosen_here())
 
@@ -161,7 +165,9 @@ class Discoverability:
     def open_question(self) -> shapes.Network | None:
         """Return the network to ask the user about, if she has neither answered nor chosen one."""
         is_open = self._main_networks() and not (self._is_answered or self._chosen)
-        return next(iter(self._offer()), None) if is_open else None
+        return next(
+            (each for each in self._offer() if is_open or each.addresses in self._lapsed_ranges), None
+        )
 
     def _offer(self) -> tuple[shapes.Network, ...]:
         is_automatic = self._config.config.hidden is None
@@ -182,6 +188,7 @@ class Discoverability:
             for network_id in ids or self.present_ids():
                 self._chosen.pop(network_id, None)
         self._is_answered = True
+        self._lapsed_ranges -= {network.range for network in self._present}
         await self.apply()
         await self._save()
         self._env.store.changes.notify(Topic.CONNECTIONS)
@@ -203,7 +210,7 @@ class Discoverability:
     def _chosen_here(self) -> list[LocalNetwork]:
         return [network for network in self._present if network.id in self._chosen]
 
-    def _linked_networks(self, *, with_tunnels: bool = True) -> list[LocalNetwork]:
+    def _linked_networks(self, *, with_tunnels: bool) -> list[LocalNetwork]:
         """List the networks with a router, or else all. The others are mostly for VPNs and containers."""
         linked = [each for each in self._present if each.has_link and (with_tunnels or not each.is_tunnel)]
         return [network for network in linked if network.is_routed] or linked
@@ -225,9 +232,7 @@ class Discoverability:
         return not network.is_public or (network.is_routed and not self._is_server)
 
     def _main_networks(self) -> list[LocalNetwork]:
-        networks = list(filter(self._may_be_own, self._linked_networks(with_tunnels=False)))
-        # Whatever a tunnel is called, its router has no hardware address.
-        return [network for network in networks if network.is_recognisable] or networks
+        return list(filter(self._may_be_own, self._linked_networks(with_tunnels=False)))
 
     async def _forget_rented_networks(self) -> None:
         """Undo the first start's choice on a server, whose settings are made only after that start."""
@@ -256,7 +261,11 @@ class Discoverability:
     def _candidates(self) -> list[LocalNetwork]:
         """List what "this network" may mean: those with unknown computers, or else the main ones."""
         with_strangers = set(map(self.network_of, self._stranger_hosts()))
-        return [network for network in self._present if network in with_strangers] or self._linked_networks()
+        return (
+            [network for network in self._present if network in with_strangers and not network.is_tunnel]
+            or self._linked_networks(with_tunnels=False)
+            or self._linked_networks(with_tunnels=True)
+        )
 
     def _choose(self, networks: Sequence[LocalNetwork]) -> None:
         for network in networks:

@@ -54,7 +54,7 @@ class LocalNetwork:
     def is_recognisable(self) -> bool:
         if self.router:
             return bool(self.router_hardware)
-        return self.subnets[0].ip not in _COMMON_IPV6
+        return not is_common_prefix(self.range)
 
     @property
     def is_public(self) -> bool:
@@ -63,6 +63,10 @@ class LocalNetwork:
     def has_member(self, host: str) -> bool:
         """Tell whether a host is in this network. The router is not, since it may pass on the internet."""
         return host != self.router and lies_in(host, self.subnets)
+
+
+def is_common_prefix(addresses: str) -> bool:
+    return ip_network(addresses).network_address in _COMMON_IPV6
 
 
 async def read_networks(
@@ -100,7 +104,7 @@ def _list_networks() -> list[LocalNetwork]:
         replace(
             network,
             is_routed=bool(network.router) or lies_in(routed_ipv6, network.subnets[:1]),
-            is_tunnel=adapter in tunnels,
+            is_tunnel=adapter in tunnels or system.is_tunnel(adapter),
         )
         for adapter, subnets in subnets_by_adapter().items()
         for network in _networks_of(subnets, routers, has_link=system.has_carrier(adapter))

@@ -148,7 +148,13 @@ def check_drive(folder: Path, earlier_mount_point: str | None) -> None:
 
     `earlier_mount_point` is the one that the folder had at the last backup.
     """
-    if not presence.is_dir(folder):
+    try:
+        is_there = presence.is_dir(folder)
+    except PermissionError as error:
+        raise explain_drive_error(error, folder, 0) from error
+    except OSError:
+        is_there = False  # A network drive that is away gives errors of many kinds.
+    if not is_there:
         raise DomainError(
             DRIVE_MISSING, f"the folder {folder} is not there", "connect its drive, or make the folder"
         )

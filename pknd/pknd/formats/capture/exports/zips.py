@@ -8,7 +8,6 @@ import unicodedata
 import zipfile
 import zlib
 from collections.abc import Iterator
-from compression.zstd import ZstdError
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
@@ -18,6 +17,11 @@ from pkn_protocol.text.encodings import decode_text, detect_encoding
 from pknd.formats.capture.exports.conversion import MAX_ENTRIES, ConversionOutput
 from pknd.formats.capture.files.clutter import NEVER_IMPORTED_NAMES
 from pknd.formats.capture.parsed_content import CaptureError
+
+try:
+    from compression.zstd import ZstdError
+except ImportError:  # Python can be built without it, and zipfile then raises this.
+    ZstdError = NotImplementedError  # type: ignore[assignment, misc]
 
 _MAX_DIRECTORY_BYTES = 256 * 1024 * 1024
 """Maximum size of a zip's central directory, which is read whole. A million entries fit within it."""

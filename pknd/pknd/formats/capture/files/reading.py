@@ -69,9 +69,9 @@ from pknd.formats.hidden_content import HiddenContent
 _SHORTCUT_SECTION = "InternetShortcut"
 _SHORTCUT_URL_KEY = "URL"
 _NOTION_ID = lazy_pattern(r" [0-9a-f]{32}$")
-# Folders that site generators do not publish, such as Jekyll's drafts.
 _NEVER_EMPTY_SUFFIXES = frozenset({*DOCUMENT_BY_SUFFIX, ".html", ".htm", ".opml", ".enex", ".zip"})
 """Programs write these formats, so an empty file is the trace of a failure."""
+# Folders that site generators do not publish, such as Jekyll's drafts.
 _PRIVATE_FOLDERS = frozenset({"_drafts", "_private"})
 # Front matter that matters stands within the first bytes.
 _FRONT_MATTER_PROBE_BYTES = 8 * 1024
@@ -155,7 +155,8 @@ def _readers_by_other_files(path: Path, project: QuartoProject | None) -> Stated
         reason = f"it was made from {utf8_file_name(source_path)}"
         if project is not None and project.draft_reason(source_path):
             return StatedAudience(PRIVATE, f"{reason}, which is a draft")
-        source = _read_file(source_path) if presence.is_file(source_path) else None
+        has_content = presence.is_file(source_path) and source_path.stat().st_size
+        source = _read_file(source_path) if has_content else None
         if source and source.audience not in (None, "public"):
             return StatedAudience(
                 source.audience, f"{reason}, and {source.audience_reason}", circle=source.circle

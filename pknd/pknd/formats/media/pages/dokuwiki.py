@@ -34,6 +34,8 @@ def find_data_folder(folder: Path) -> Path | None:
     for ancestor in (folder, *folder.parents):
         if _is_data_folder(ancestor):
             return ancestor
+        if not presence.is_dir(ancestor / "data"):
+            continue
         is_installation = any(presence.is_file(ancestor / name) for name in ("doku.php", "conf/dokuwiki.php"))
         if (is_installation or folder.is_relative_to(ancestor / "conf")) and _is_data_folder(
             ancestor / "data"

@@ -59,7 +59,7 @@ def validate_member_name(typed_name: str) -> str:
         raise DomainError(
             ErrorCode.BAD_REQUEST,
             f"{typed_name[:80]!r} cannot be a name in a team",
-            f"choose a name without a slash, of at most {MEMBER_NAME_BYTES} bytes",
+            f"choose one without a slash or very new emoji, of at most {MEMBER_NAME_BYTES} bytes",
         )
     return name
 

@@ -59,7 +59,7 @@ class BlockFiles:
     @property
     def folder_exists(self) -> bool:
         """Whether the folder exists. Its volume may be unmounted."""
-        return presence.is_dir(self.folder)
+        return self.folder.is_dir()
 
     def path(self, cid: Cid) -> Path:
         name = cid_text(cid)
