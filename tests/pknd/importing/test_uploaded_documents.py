@@ -173,13 +173,26 @@ async def test_a_linked_document_follows_its_note_out_and_back(tmp_path: Path) -
 
 async def test_an_erased_document_does_not_return_as_a_page(tmp_path: Path) -> None:
     files = OFFICE | {"office/wages-2026.docx": docx("Salaries")}
-    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
         await upload(browser, files, converts=False)
-        erasure = RetractRequest(((await tree(ann))["/wages-2026.docx"],), archive=True)
+        await settle()
+        erasure = RetractRequest(((await tree(ann))["/wages-2026.docx"],), others=True)
         async for _ in ann.daemon.items.service.retract_all(erasure):
             pass
+        await settle()
         await upload(browser, files)
-        assert set(await tree(ann)) == FILES
+        assert set(await tree(ben)) == FILES
+
+
+async def test_a_renamed_document_is_not_doubled_as_a_page(tmp_path: Path) -> None:
+    files = OFFICE | {f"office/{number}.md": f"# Note {number}\n" for number in range(4)}
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        await upload(browser, files, converts=False)
+        before = await tree(ann)
+        await upload(browser, {name.replace("Dress code", "Clothes"): data for name, data in files.items()})
+        assert await tree(ann) == {
+            name.replace("Dress code", "Clothes"): item for name, item in before.items()
+        }
 
 
 async def test_a_document_does_not_overwrite_the_page_that_links_to_it(tmp_path: Path) -> None:
