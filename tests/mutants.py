@@ -56,7 +56,7 @@ RULES_ON_READERS = {
     "items/contents/saved_files.py": ("widest_copy_audience",),
     "items/sources/planning.py": ("decide", "desired_audience"),
     "importing/limits.py": (),
-    "importing/folder_choices.py": (),
+    "items/sources/folder_choices.py": (),
     "importing/scan.py": ("chosen_audience", "usual_audience"),
     "importing/held_back/item_limits.py": ("_stated_limit",),
 }

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from pkn_protocol.control.work import ImportRequest
-from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
 from pknd.importing.scan import ImportScan
 from pknd.items.links.file_names import FileNameIndex
+from pknd.items.sources.folder_choices import FolderChoice, FolderChoices, remember_choice
 from pknd.storage.store.sources.folders import FollowedFolder, follow_folder
 from tests.readers.cast import AUDIENCES, name_of, wrong_cells
 from tests.support.empty_store import new_database

@@ -8,10 +8,10 @@ from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
 from pknd.cleanups.upgrade import Upgrade
-from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
 from pknd.importing.held_back.item_limits import limit_of
 from pknd.importing.structure.folder_planning import get_import_root
 from pknd.items.publishing.uploads import is_uploaded
+from pknd.items.sources.folder_choices import FolderChoice, FolderChoices, remember_choice
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.canonical_paths import is_export_entry

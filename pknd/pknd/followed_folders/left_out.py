@@ -17,7 +17,6 @@ from pknd.followed_folders.events import FolderWatcher
 from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.formats.capture.files.reading import capture_file
-from pknd.importing.file_hashes import hash_file
 from pknd.importing.held_back.held_back_matches import (
     build_lasting_row,
     find_held_back_rows,
@@ -32,6 +31,7 @@ from pknd.importing.held_back.held_back_rows import (
     single_files_to_remember,
 )
 from pknd.importing.held_back.templates import TemplateFinder
+from pknd.items.sources.file_hashes import hash_file
 from pknd.items.sources.files import snapshot_file
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.held_back import (

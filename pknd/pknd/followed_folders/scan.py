@@ -17,7 +17,7 @@ from pknd.followed_folders.debouncing import FileState
 from pknd.formats.capture.files.clutter import is_transient
 from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.formats.capture.files.ignore_rules import IgnoreRules
-from pknd.importing.file_hashes import STAMP_BYTES, compute_stamp, hash_file
+from pknd.items.sources.file_hashes import STAMP_BYTES, compute_stamp, hash_file
 from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.storage.store.sources.held_back import held_back_trees
 from pknd.storage.store.sources.source_files import has_sources_below, source_at

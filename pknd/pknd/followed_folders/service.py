@@ -36,7 +36,6 @@ from pknd.followed_folders.scan import scan_folder
 from pknd.formats.capture.files.folder import mailbox_import_error
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.file_selection import SelectedFiles, ignored_files
-from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
 from pknd.importing.held_back.newly_private import mark_newly_private
 from pknd.importing.import_files import Importer
 from pknd.importing.pruning import describe_gone
@@ -48,6 +47,7 @@ from pknd.importing.reporting.sent_copies import sent_copy_notes
 from pknd.importing.structure.folder_planning import needs_folder_name_consent
 from pknd.importing.structure.relinking import stored_dead_links
 from pknd.items.publishing.consent import Consent, check_readers_are_agreed, current_consent, with_consent
+from pknd.items.sources.folder_choices import FolderChoice, FolderChoices, remember_choice
 from pknd.items.versions.editors import lets_readers_edit
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC

@@ -17,10 +17,10 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.folder_choices import FolderChoices
 from pknd.importing.held_back.barred_items import UnmarkedFile
 from pknd.items.publishing.attachments import AttachmentPlan
 from pknd.items.publishing.publisher import Publisher
+from pknd.items.sources.folder_choices import FolderChoices
 from pknd.items.sources.planning import FilePlan
 from pknd.items.trash.adding import Trasher
 from pknd.items.trash.restoring import Restorer

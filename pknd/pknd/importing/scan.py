@@ -24,7 +24,6 @@ from pknd.formats.capture.notes.drawings import is_canvas
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.hidden_content import Aside
 from pknd.importing.content_cache import ContentCache
-from pknd.importing.folder_choices import FolderChoice, FolderChoices
 from pknd.importing.limits import Cause, Limit, Verdict, combine
 from pknd.importing.other_programs.converted_exports import ConvertedExports
 from pknd.importing.other_programs.former_addresses import FormerAddresses
@@ -53,6 +52,7 @@ from pknd.items.publishing.guessed_lines import read_as_prose
 from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.sources.files import digest_of_file
+from pknd.items.sources.folder_choices import FolderChoice, FolderChoices
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import choose_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC

@@ -6,10 +6,10 @@ from pathlib import Path
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import FileNote
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.folder_choices import FolderChoice
 from pknd.importing.job import ImportJob
 from pknd.importing.scan import ImportScan
 from pknd.items.publishing.uploads import is_uploaded
+from pknd.items.sources.folder_choices import FolderChoice
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 

@@ -20,12 +20,12 @@ from pknd.base.errors import DomainError
 from pknd.base.version import VERSION
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.file_hashes import STAMP_BYTES, read_lasting_stamp
 from pknd.importing.job import ImportJob
 from pknd.importing.scan import ImportScan
 from pknd.importing.structure.outside_notes import links_in_left_out_notes
 from pknd.items.links.file_names import FileNameIndex
 from pknd.items.publishing.uploads import is_uploaded
+from pknd.items.sources.file_hashes import STAMP_BYTES, read_lasting_stamp
 from pknd.items.sources.planning import FilePlan
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.settings import CHECKED_LINKS

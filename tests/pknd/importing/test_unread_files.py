@@ -9,7 +9,8 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pknd.formats.capture.files import reading
-from pknd.importing import file_hashes, unread_files
+from pknd.importing import unread_files
+from pknd.items.sources import file_hashes
 from tests.support.folders import imported, items, write
 from tests.support.foreign_exports import PICTURE
 from tests.support.inside import Inside

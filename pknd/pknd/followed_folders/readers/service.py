@@ -39,13 +39,13 @@ from pknd.followed_folders.readers.widening import (
 )
 from pknd.followed_folders.service import FollowedFolderService
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.folder_choices import FolderChoice, remember_choice
 from pknd.importing.held_back.item_limits import ATTACHMENT_LIMIT, limit_of, put_limit
 from pknd.importing.import_files import Importer
 from pknd.items.audience_changes.service import AudienceChanger
 from pknd.items.audience_changes.wording import describe_history, describe_shared_tags
 from pknd.items.deleting.plans import has_other_authors
 from pknd.items.publishing.consent import check_readers_are_agreed, current_consent
+from pknd.items.sources.folder_choices import FolderChoice, remember_choice
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import (
     check_widening,

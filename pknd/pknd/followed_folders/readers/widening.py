@@ -8,10 +8,10 @@ from pathlib import Path
 from pkn_protocol.records.ids import Cid
 from pknd.followed_folders.readers.contents import FolderContents, FolderItem
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.folder_choices import FolderChoices
 from pknd.importing.held_back.item_limits import ATTACHMENT_LIMIT, limit_of
 from pknd.importing.stages.decide import FileDecision
 from pknd.importing.structure.folder_planning import get_import_root
+from pknd.items.sources.folder_choices import FolderChoices
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.audience_changes import earlier_items, is_withdrawn, redirect_notice_of

@@ -12,7 +12,6 @@ from pathlib import Path
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.folder import FoundFile
-from pknd.importing.file_hashes import FileHashes, hash_file
 from pknd.importing.file_selection import SelectedFiles
 from pknd.importing.held_back.held_back_matches import (
     REASONS_FROM_EXISTING_ITEMS,
@@ -28,6 +27,7 @@ from pknd.importing.held_back.renamed_notes import find_renamed_notes
 from pknd.importing.held_back.templates import TemplateFinder
 from pknd.importing.limits import Cause, Wait
 from pknd.importing.scan import ImportScan, ScannedFile
+from pknd.items.sources.file_hashes import FileHashes, hash_file
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.gone_files import gone_from

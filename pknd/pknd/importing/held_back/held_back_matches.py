@@ -3,8 +3,8 @@
 import sqlite3
 from collections.abc import Sequence
 
-from pknd.importing.file_hashes import FileHashes
 from pknd.importing.held_back.templates import TemplateFinder
+from pknd.items.sources.file_hashes import FileHashes
 from pknd.items.sources.files import is_distinctive
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.held_back import Extent, HeldBackFile, Reason, find_held_back

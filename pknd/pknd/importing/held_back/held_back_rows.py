@@ -22,9 +22,9 @@ from pknd.formats.capture.files.clutter import (
 )
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.formats.capture.secrets.files import find_secret_by_entries, find_secret_by_folder_name
-from pknd.importing.file_hashes import hash_file, hash_state
 from pknd.importing.held_back.note_fingerprints import fingerprint_notes, is_note
 from pknd.importing.held_back.templates import TemplateFinder
+from pknd.items.sources.file_hashes import hash_file, hash_state
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.held_back import (
     Extent,

@@ -8,8 +8,8 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.conflicts import count_conflict_marks, has_conflict_marks
-from pknd.importing.file_hashes import read_file_head
 from pknd.items.sources.carry_over import published_text
+from pknd.items.sources.file_hashes import read_file_head
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles

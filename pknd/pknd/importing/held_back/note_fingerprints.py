@@ -10,8 +10,8 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.text.encodings import decode_text
-from pknd.importing.file_hashes import read_file_head
 from pknd.items.contents.fingerprints import phrases
+from pknd.items.sources.file_hashes import read_file_head
 from pknd.storage.store.sources.held_back import HeldBackFile, Reason, hash_path
 from pknd.storage.store.sources.held_back_texts import HeldBackText, choose_hash_key
 

@@ -12,13 +12,13 @@ from pathlib import Path
 from pkn_protocol.values import dataclass
 from pkn_system import presence
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
-from pknd.importing.file_hashes import hash_file
 from pknd.importing.held_back.held_back_rows import (
     folders_to_remember,
     is_content_shared,
     members_of_folders,
 )
 from pknd.importing.held_back.vanished_folders import FolderLocator, Presence
+from pknd.items.sources.file_hashes import hash_file
 from pknd.storage.store.sources.held_back import (
     Extent,
     HeldBackFile,

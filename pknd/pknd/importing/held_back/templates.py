@@ -5,7 +5,7 @@ import os
 import re
 from pathlib import Path
 
-from pknd.importing.file_hashes import read_file_head
+from pknd.items.sources.file_hashes import read_file_head
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+")
 """Matches the words of a name, also those of "DailyTemplate" and "99_templates"."""

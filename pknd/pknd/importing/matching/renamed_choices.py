@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from pkn_system import presence
-from pknd.importing.folder_choices import FolderChoice
 from pknd.importing.scan import ImportScan
+from pknd.items.sources.folder_choices import FolderChoice
 from pknd.social.trust.audiences import choose_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.source_files import has_sources_below

@@ -21,7 +21,6 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.batches import BatchWriter, OnStored
-from pknd.importing.folder_choices import remember_choice
 from pknd.importing.held_back.held_back_rows import (
     build_left_out_rows,
     folders_to_remember,
@@ -47,6 +46,7 @@ from pknd.importing.structure.relinking import mark_dead_links, mark_stale_links
 from pknd.importing.unchosen import list_choices_to_remember
 from pknd.items.editing.filing import move_to_folders
 from pknd.items.publishing.consent import check_readers_are_agreed
+from pknd.items.sources.folder_choices import remember_choice
 from pknd.items.sources.planning import FilePlan, drafts_for_unchanged_file
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.errors import DiskFull

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pkn_protocol.control.work import ImportRequest
-from pknd.importing.file_hashes import hash_file
+from pknd.items.sources.file_hashes import hash_file
 from pknd.social.trust.audiences import choose_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.settings import FOLDER_READERS
