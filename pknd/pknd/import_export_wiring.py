@@ -18,6 +18,7 @@ from pknd.followed_folders.service import FollowedFolderService
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.importing.import_files import Importer
 from pknd.importing.pruning import Pruner
+from pknd.importing.published_marks import PublishedMarks
 from pknd.importing.round_trip.backup_notes import BackupNotes
 from pknd.importing.uploaded import UploadFolders
 from pknd.items.contents.verifier import Verifier
@@ -77,6 +78,8 @@ class ImportExportServices:
             env, items.publisher, self._config, Pruner(env, items.publisher, items.trasher, items.restorer)
         )
         self._importer = importer
+        # Upward: a published file's mark trashes its earlier item, as in an import.
+        items.service.marks = PublishedMarks(env, importer)
         self.backup_notes = BackupNotes(env.home, items.service.publish)
         self.folders: FollowedFolderService = FollowedFolderService(env, importer, self._config)
         self.item_files = ItemFiles(env.store, items.service, self.folders)

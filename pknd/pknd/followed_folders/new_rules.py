@@ -13,7 +13,8 @@ from pkn_protocol.chunks import split_bytes
 from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.ignore_rules import PKNIGNORE
-from pknd.importing.held_back.barred_items import find_ignored, is_emptied
+from pknd.importing.held_back.barred_items import find_ignored
+from pknd.items.sources.files import is_emptied
 from pknd.storage.store.settings import FOLDER_IGNORED
 from pknd.storage.store.sources.held_back import hash_path
 from pknd.storage.store.sources.source_files import Fate, GoneCause, Source, sources_below

@@ -23,7 +23,7 @@ from pknd.importing.job import ImportJob
 from pknd.importing.other_programs.converted_exports import ConvertedExports
 from pknd.importing.other_programs.exports import ExportConverter, collapse_export_paths
 from pknd.importing.plan_cache import PlanCache, PlanCacheKeeper
-from pknd.importing.pruning import Pruner
+from pknd.importing.pruning import Pruner, split_by_writers
 from pknd.importing.stages.apply import apply_plan, remember_left_out, remember_stamps
 from pknd.importing.stages.decide import Action, FileDecision, ImportPlan, decide
 from pknd.importing.stages.match import MatchedFiles, match_files
@@ -184,7 +184,13 @@ class Importer:
         kept = plan.select_plans(Action.KEEP)
         if request.dry_run:
             plans = kept | plan.select_plans(Action.PUBLISH)
-            pruned = await job.read_store(lambda db: plan_gone_files(db, job, read.scan, matched, plans))
+            pruned = await job.read_store(
+                lambda db: (
+                    split_by_writers(db, job.people, plan.marked_uploads)
+                    if read.scan.is_upload
+                    else plan_gone_files(db, job, read.scan, matched, plans)
+                )
+            )
             summary = await asyncio.to_thread(
                 lambda: report(job, read, plan, preview(job, read, plan), pruned, matched.ignored)
             )
@@ -198,7 +204,11 @@ class Importer:
         async with aclosing(apply_plan(job, read, matched, plan)) as writing:
             while isinstance(applied := await anext(writing), Progress):
                 yield applied
-        pruned = await prune(job, read.scan, matched, {**kept, **applied.published}, self.pruner)
+        if read.scan.is_upload:
+            # The user has confirmed a plan that names these items, however many they are.
+            pruned = await self.pruner.trash_own(plan.marked_uploads)
+        else:
+            pruned = await prune(job, read.scan, matched, {**kept, **applied.published}, self.pruner)
         summary = await asyncio.to_thread(report, job, read, plan, applied, pruned, matched.ignored)
         await remember_stamps(job, read, plan, applied, summary)
         yield summary

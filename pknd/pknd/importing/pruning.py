@@ -17,18 +17,21 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.held_back.barred_items import UnmarkedFile
+from pknd.items.deleting.plans import has_other_authors
 from pknd.items.publishing.attachments import AttachmentPlan
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.sources.folder_choices import FolderChoices
+from pknd.items.sources.marks import UnmarkedFile
 from pknd.items.sources.planning import FilePlan
 from pknd.items.trash.adding import Trasher
 from pknd.items.trash.restoring import Restorer
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import refresh_item
+from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.sources.gone_files import select_live, set_fate
 from pknd.storage.store.sources.source_files import (
     Fate,
@@ -62,6 +65,17 @@ def describe_gone(db: sqlite3.Connection, sources: Iterable[Source]) -> tuple[Go
     )
 
 
+def split_by_writers(db: sqlite3.Connection, people: PeopleView, sources: Iterable[Source]) -> Pruned:
+    """Let the items go into the trash that only the user has written. The others stay."""
+    own, shared = list[Source](), list[Source]()
+    for source in select_live(db, sources):
+        state = state_of(db, source.item)
+        writers = {version.record.author for version in stored_versions(db, source.item) if version.shown}
+        is_own = writers | {state.creator} == {people.me} and not has_other_authors(db, people, state)
+        (own if is_own else shared).append(source)
+    return Pruned(own, shared)
+
+
 def returns_from_trash(db: sqlite3.Connection, source: Source | None) -> bool:
     """Tell whether a file's item has to leave the trash before the file can be imported."""
     if source is None or not source.gone:
@@ -90,6 +104,13 @@ class Pruner:
 
         if changing:
             await self._env.store.write(write)
+
+    async def trash_own(self, sources: Sequence[Source]) -> Pruned:
+        """Trash the items on which nobody else has written."""
+        people = self._publisher.people
+        planned = await self._env.store.read(lambda db: split_by_writers(db, people, sources))
+        done = await self.trash(planned.trashed)
+        return replace(done, staying=[*planned.staying, *done.staying])
 
     async def trash(self, sources: Sequence[Source]) -> Pruned:
         """Put the items of gone files into the trash that each has."""

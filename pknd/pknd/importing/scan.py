@@ -53,13 +53,12 @@ from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.sources.files import digest_of_file
 from pknd.items.sources.folder_choices import FolderChoice, FolderChoices
+from pknd.items.sources.marks import list_marked_items
 from pknd.items.sources.planning import AudienceRules
 from pknd.social.trust.audiences import choose_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.sources.canonical_paths import is_export_entry
-from pknd.storage.store.sources.gone_files import marked_sources
 from pknd.storage.store.sources.import_stamps import LinkCounts
 from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import (
@@ -180,7 +179,6 @@ class ImportScan:
     items: dict[int, Cid] = field(default_factory=dict)
     """Item ids by file number, for the files that have an item."""
     marked_items: dict[Cid, Source] = field(default_factory=dict)
-    """The items that marks have taken from their readers, by the items that their files have now."""
     failed: list[FailedFile] = field(default_factory=list)
     notes: list[FileNote] = field(default_factory=list)
     """Messages about files that the user needs even if the files are unchanged."""
@@ -461,16 +459,12 @@ def begin_scan(
         keeps_audience=keeps_audience,
         may_widen=bool(request.widen),
         choices=choices,
-        marked_items=_find_marked_items(db),
+        marked_items=list_marked_items(db),
         answer=request.choice,
         has_own_default=has_own_default,
         converted=converted,
         parse_cache=parse_cache,
     )
-
-
-def _find_marked_items(db: sqlite3.Connection) -> dict[Cid, Source]:
-    return {item: source for source in marked_sources(db) for item in successor_items(db, source.item)}
 
 
 def describe_failure(path: Path, error: DomainError | None) -> FailedFile:

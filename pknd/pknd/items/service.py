@@ -113,6 +113,7 @@ from pknd.items.remarks.verdicts import find_texts_to_review
 from pknd.items.remarks.views import describe_comments, with_remark_details
 from pknd.items.sign_offs.ledger import read_sign_off_status
 from pknd.items.sources.files import warn_of_source_file
+from pknd.items.sources.marks import MarkKeeper
 from pknd.items.sources.note_pictures import find_outdated_readers, find_pictures, is_picture_due
 from pknd.items.sources.older_copies import list_shared_copies, warn_of_older_copies
 from pknd.items.sources.publish import Amendment, UnchangedItem, is_piped_mail, prepare_publication
@@ -156,7 +157,7 @@ from pknd.storage.store.records.lookup import (
 )
 from pknd.storage.store.records.tags import tag_counts
 from pknd.storage.store.sources.canonical_paths import canonical_path
-from pknd.storage.store.sources.source_files import move_source, put_sources
+from pknd.storage.store.sources.source_files import Source, move_source, put_sources
 from pknd.storage.store.sources.standalone import mark_standalone
 
 RelatedItemsFinder = Callable[[sqlite3.Connection, StoredRecord, int], Sequence[StoredRecord]]
@@ -175,6 +176,9 @@ _FETCH_SECONDS = 30.0
 
 class Items:
     """Service that publishes, edits, deletes, lists and shows items."""
+
+    marks: MarkKeeper
+    """Set by the subsystem that imports files."""
 
     def __init__(
         self,
@@ -304,7 +308,7 @@ class Items:
             return replace(
                 published,
                 warnings=(*published.warnings, *warnings),
-                shared_copies=tuple(cid_text(copy.record.item_id) for copy in copies),
+                shared_copies=(*published.shared_copies, *(cid_text(copy.record.item_id) for copy in copies)),
                 pictures=tuple(str(picture) for picture, time in pictures.items() if is_due(picture, time)),
                 files_warning=next(filter(NoticeCode.FILES_LEFT_OUT.matches, published.warnings), ""),
             )
@@ -324,13 +328,14 @@ class Items:
             request = await self._env.store.read(partial(self.mentions.replace_petnames, request=request))
         conversion = await self.documents.convert_disk_file(request, default_audience)
         if conversion.record is not None:
-            return await self.build_publish_reply(
+            reply = await self.build_publish_reply(
                 conversion.record, conversion.notes, unchanged=conversion.is_unchanged
             )
+            return await self._obey_mark(conversion.marked, reply)
         web_page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
             web_page = await self._web_page_fetcher.fetch(request.url)
-        prepared = await asyncio.to_thread(
+        prepare = partial(
             prepare_publication,
             self._env.store,
             publisher,
@@ -339,6 +344,10 @@ class Items:
             default_audience=default_audience,
             amend=amend,
         )
+        prepared = await asyncio.to_thread(prepare)
+        if not isinstance(prepared, UnchangedItem) and (unmarked := prepared[0].unmarked):
+            await self.marks.reinstate(unmarked)
+            prepared = await asyncio.to_thread(prepare)
         if isinstance(prepared, UnchangedItem):
             if prepared.moved_paths is not None:
                 old_path, new_path = prepared.moved_paths
@@ -349,7 +358,8 @@ class Items:
                 await self._env.store.write(lambda db: put_sources(db, matched_sources))
             if is_named:
                 await self._mark_file_not_attachment(request, prepared.record)
-            return await self.build_publish_reply(prepared.record, prepared.warnings, unchanged=True)
+            reply = await self.build_publish_reply(prepared.record, prepared.warnings, unchanged=True)
+            return await self._obey_mark(prepared.marked, reply)
         publication_plan, signed_draft = prepared
         draft = signed_draft.draft
         if draft.item is None:
@@ -378,7 +388,11 @@ class Items:
                 *missing_file_warnings,
             )
 
-        return await self.build_publish_reply(signed_draft.record, collect_warnings)
+        reply = await self.build_publish_reply(signed_draft.record, collect_warnings)
+        return await self._obey_mark(publication_plan.marked, reply)
+
+    async def _obey_mark(self, marked: Sequence[Source], reply: Published) -> Published:
+        return await self.marks.withdraw(marked, reply) if marked else reply
 
     async def _mark_file_not_attachment(self, request: PublishRequest, record: Record) -> None:
         """Record that the user published a file by itself, so that it never counts as a mere attachment.

@@ -171,6 +171,12 @@ class GoneFile:
         limit = ", where the team's members can still open it" if self.in_circle else ""
         return f"was {self.how}, so its earlier item {verb} into the trash{limit}"
 
+    def describe_staying(self) -> str:
+        """Say that the item is not in the trash, in words that follow the file's name."""
+        if self.how:
+            return f"was {self.how}, but its readers still have its earlier item"
+        return "is gone, but its item stays"
+
 
 @dataclass(frozen=True, slots=True)
 class PlannedFile:

@@ -155,22 +155,24 @@ def test_the_question_about_other_readers_announces_a_copy(trio, tmp_path):
     refusal = anna.run("publish", path, "--to", "Carla").stderr
     assert "would go to Carla" in refusal and "separate" not in refusal
     screen = " ".join(on_terminal(anna, "publish", path, "--to", "Carla", typed="y").split())
-    assert "to Carla as a separate copy; the one for Ben stays as it is Publish a separate copy?" in screen
+    assert "to Carla as a separate copy; the one for Ben stays as it is Publish it for" in screen
     settle()
     assert reads(ben, "friday") and reads(carla, "friday")
 
 
-def test_a_file_that_becomes_private_leaves_its_readers_after_a_yes(trio, tmp_path):
+def test_a_file_that_becomes_private_leaves_its_readers_after_a_yes_or_by_its_mark(trio, tmp_path):
     anna, ben, _ = trio
-    for name, answer in (("Salary", "y"), ("Holiday", "n")):
+    for name, answer in (("Salary", "y"), ("Holiday", "n"), ("Diary", "")):
         path = str(write(tmp_path, {f"{name}.md": f"# {name}\n\nSoon.\n"}) / f"{name}.md")
         anna.pkn("publish", path, "--to", "Ben")
         settle()
-        write(tmp_path, {f"{name}.md": f"---\naudience: private\n---\n# {name}\n\nLater.\n"})
-        assert "updates it" not in on_terminal(anna, "publish", path, typed=answer)
+        mark, options = ("", ["--to", "private"]) if answer else ("---\naudience: private\n---\n", [])
+        write(tmp_path, {f"{name}.md": f"{mark}# {name}\n\nLater.\n"})
+        screen = on_terminal(anna, "publish", path, *options, typed=answer)
+        assert "updates it" not in screen and (answer or "earlier item went into the trash" in screen)
         settle()
     assert [item["title"] for item in ben.pkn("list")["items"]] == ["Holiday"]
-    assert len(anna.pkn("list", "--to", "private")["items"]) == 2
+    assert len(anna.pkn("list", "--to", "private")["items"]) == 3
     assert anna.pkn("publish", str(tmp_path / "Salary.md"))["unchanged"]
 
 

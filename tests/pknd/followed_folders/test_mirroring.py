@@ -141,6 +141,15 @@ async def tag_a_note(garden: Garden, notes: Notes) -> str:
     return f"tagged{len(notes.log)}.md"
 
 
+async def move_tagged_note(garden: Garden, notes: Notes) -> str:
+    """Move that note in pkn, and return its new folder."""
+    folder = notes.random.choice(("/shelf", "/work", "/work/done"))
+    notes.log.append(f"move in pkn: {folder}")
+    [item] = (item for title, item in (await garden.items()).items() if "Tagged" in title)
+    await garden.one.daemon.items.service.edit(item.item, EditRequest(folder=folder))
+    return folder
+
+
 @pytest.mark.parametrize(
     ("seed", "audience"),
     [
@@ -177,6 +186,7 @@ async def test_a_followed_folder_is_what_a_fresh_import_gives(
 
             await until_so("the twins to become one", count_items, len(notes.names()))
         tagged = notes.folder / await tag_a_note(garden, notes)
+        tagged_folder = await move_tagged_note(garden, notes)
     for start in range(STARTS):
         notes.log.append("off")
         for _ in range(3):
@@ -188,6 +198,9 @@ async def test_a_followed_folder_is_what_a_fresh_import_gives(
             for _ in range(ROUNDS):
                 await garden.rests()
                 notes.log.append("rest")
+                if notes.random.random() < 0.25:
+                    tagged_folder = await move_tagged_note(garden, notes)
+                    tagged.write_text(f"{tagged.read_text()}\nLine {len(notes.log)}.\n")
                 for _ in range(notes.random.randint(1, 2)):
                     notes.act()
             await garden.rests()
@@ -200,6 +213,7 @@ async def test_a_followed_folder_is_what_a_fresh_import_gives(
         await garden.rests()
         story = "\n".join(notes.log)
         expected = await describe(fresh)
+        expected[f"{tagged_folder}/{tagged.name}"] = expected.pop(f"//{tagged.name}")
         for home in (desk, laptop):
             found = await describe(home)
             assert found.keys() == expected.keys(), story

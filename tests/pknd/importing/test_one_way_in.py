@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -10,6 +10,7 @@ from typing import NamedTuple
 import pytest
 
 import pknd
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
@@ -20,7 +21,9 @@ from tests.support.folders import imported, items, note, write
 from tests.support.following import Garden, following
 from tests.support.inside import Inside, until_so
 from tests.support.loop_clock import LoopClock
+from tests.support.machines import befriend
 from tests.support.page import browser_of
+from tests.support.settling import settle
 from tests.support.uploads import confirm, drop
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("imports_for_friends")]
@@ -30,12 +33,13 @@ Entrance = Callable[[Inside, Path, str | None], Awaitable[object]]
 
 
 async def publish_each(ann, folder, audience):
-    for path in sorted(folder.iterdir()):
-        await ann.daemon.items.service.publish(PublishRequest(str(path), audience=audience))
+    for path in sorted(folder.glob("[!.]*")):
+        with nullcontext() if path.stat().st_size else pytest.raises(DomainError, match="is empty now"):
+            await ann.daemon.items.service.publish(PublishRequest(str(path), audience=audience))
 
 
 async def import_each(ann, folder, audience):
-    await imported(ann, *sorted(folder.iterdir()), audience=audience)
+    await imported(ann, *sorted(folder.glob("[!.]*")), audience=audience)
 
 
 async def import_folder(ann, folder, audience):
@@ -105,6 +109,23 @@ CHANGES = {
     **{f"unchanged {number}": Change() for number in range(8)},
 }
 
+MARK = "---\nprivate: true\n---\n"
+BARS = {
+    "marked": {"marked.md": MARK + note("marked")},
+    "marked and edited": {"marked and edited.md": MARK + edited("marked and edited")},
+    "ignored": {".pknignore": "ignored.md"},
+    "emptied": {"emptied.md": ""},
+    "doubted": {"doubted.md": "---\naudience: [\n---\n" + note("doubted")},
+}
+"""The changes that may take a note from its readers, with the files that they write."""
+MARKED = {"marked", "marked and edited"}
+WITHDRAWN = {
+    **dict.fromkeys((publish_each, import_each, import_folder, import_zip, upload), MARKED),
+    follow: {*MARKED, "ignored", "emptied"},
+}
+"""The changes that do so at each entrance. The other notes keep their readers and their text."""
+ALL_ENTRANCES = [entrance for row in ENTRANCES.values() for entrance in row]
+
 
 def test_the_table_knows_every_entrance():
     source = Path(pknd.__file__).parent
@@ -117,7 +138,7 @@ def with_title(title: str, text: str) -> str:
     return f"---\ntitle: Stated {title}\n---\n{text}"
 
 
-@pytest.mark.parametrize("enter", [entrance for row in ENTRANCES.values() for entrance in row])
+@pytest.mark.parametrize("enter", ALL_ENTRANCES)
 async def test_a_file_keeps_its_item_and_readers(tmp_path, enter):
     LoopClock.is_shared = True
     ann = Inside("Ann", tmp_path)
@@ -163,32 +184,121 @@ async def test_a_file_keeps_its_item_and_readers(tmp_path, enter):
             assert await describe_all() == expected
 
 
-@pytest.mark.parametrize(
-    ("enter", "withdrawn"),
-    [
-        (import_each, {"marked"}),
-        (import_folder, {"marked"}),
-        (import_zip, {"marked"}),
-        (follow, {"marked", "ignored", "emptied"}),
-    ],
-)
-async def test_a_file_that_no_longer_allows_its_readers_loses_them(tmp_path, enter, withdrawn):
+async def shared_texts(ann: Inside) -> dict[str, str]:
+    found = (item for namesakes in (await items(ann)).values() for item in namesakes)
+    return {
+        item.title: (await text_of(ann.daemon, item.item) or "").strip()
+        for item in found
+        if item.audience != "private"
+    }
+
+
+@pytest.mark.parametrize("enter", ALL_ENTRANCES)
+async def test_a_file_that_no_longer_allows_its_readers_loses_them(tmp_path, enter):
     LoopClock.is_shared = True
     ann = Inside("Ann", tmp_path)
-    titles = {"marked", "ignored", "emptied", *(f"unchanged {number}" for number in range(8))}
+    titles = {*BARS, *(f"unchanged {number}" for number in range(8))}
     folder = write(tmp_path / "notes", {f"{title}.md": note(title) for title in titles})
     async with ann.running():
-
-        async def list_lost():
-            found = await items(ann)
-            return titles - {
-                title for title in found if any(item.audience != "private" for item in found[title])
-            }
-
         await enter(ann, folder, "trusted")
-        write(folder, {"marked.md": f"---\nprivate: true\n---\n{note('marked')}", "emptied.md": ""})
-        await enter(ann, write(folder, {".pknignore": "ignored.md"}), None)
-        await until_so("the items to go", list_lost, withdrawn)
+        for files in BARS.values():
+            write(folder, files)
+        await enter(ann, folder, None)
+        expected = {title: note(title).strip() for title in titles - WITHDRAWN[enter]}
+        if enter is follow:
+            await until_so("the items to go", partial(shared_texts, ann), expected)
+        assert await shared_texts(ann) == expected
+        assert (await items(ann)).keys() >= MARKED
+
+
+@pytest.mark.parametrize("enter", [publish_each, import_each, import_folder, follow])
+@pytest.mark.parametrize(
+    ("readers", "left"), [("trusted", {"Elm", "Yew"}), ("public", {"Elm", "Oak", "Yew"})]
+)
+async def test_deleting_a_public_mark_takes_a_note_back_unless_its_folder_is_public(
+    tmp_path, enter, readers, left
+):
+    LoopClock.is_shared = True
+    ann = Inside("Ann", tmp_path)
+    folder = write(tmp_path / "notes", {"Elm.md": note("Elm")})
+    async with ann.running():
+        await imported(ann, folder, audience=readers)
+        write(folder, {"Oak.md": "---\naudience: public\nday: 1\n---\n" + note("Oak")})
+        write(folder, {"Yew.md": "---\nday: 1\n---\n" + note("Yew")})
+        await imported(ann, folder / "Oak.md", folder / "Yew.md", audience="public")
+        if enter is follow:
+            # Naming fewer readers would take the public notes from theirs.
+            await Garden(ann, folder).follow(readers if readers == "public" else None)
+        write(folder, {f"{name}.md": "---\nday: 2\n---\n" + edited(name) for name in ("Oak", "Yew")})
+        await enter(ann, folder, None)
+        expected = {title: (note if title == "Elm" else edited)(title).strip() for title in left}
+        if enter is follow:
+            await until_so("the changes", partial(shared_texts, ann), expected)
+        assert await shared_texts(ann) == expected
+        assert len((await items(ann))["Oak"]) == 1
+
+
+async def test_publishing_obeys_a_deleted_mark_of_logseq(tmp_path):
+    ann = Inside("Ann", tmp_path)
+    graph = write(
+        tmp_path / "graph", {"logseq/config.edn": "{}", "pages/Oak.md": "public:: true\n\n- Acorns."}
+    )
+    async with ann.running():
+        await publish_each(ann, graph / "pages", "public")
+        await publish_each(ann, write(graph / "pages", {"Oak.md": "- Acorns."}), None)
+        assert not await shared_texts(ann)
+
+
+async def test_publishing_says_what_a_mark_did_and_a_yes_undoes_it(tmp_path):
+    ann = Inside("Ann", tmp_path)
+    path = write(tmp_path, {"oak.md": note("Oak")}) / "oak.md"
+    async with ann.running() as daemon:
+        publish = daemon.items.service.publish
+        first = await publish(PublishRequest(str(path), audience="trusted"))
+        write(tmp_path, {"oak.md": MARK + note("Oak")})
+        reply = await publish(PublishRequest(str(path)))
+        assert "went into the trash" in reply.warnings[0] and not reply.shared_copies
+        assert not any("stays" in warning for warning in reply.warnings)
+        write(tmp_path, {"oak.md": edited("Oak")})
+        await publish(PublishRequest(str(path)))
+        with pytest.raises(DomainError, match="would go to trusted people"):
+            await publish(PublishRequest(str(path), audience="trusted"))
+        assert not await shared_texts(ann)
+        await publish(PublishRequest(str(path), audience="trusted", widen=True))
+        assert [item.item for item in (await items(ann))["Oak"]] == [first.item]
+        assert await shared_texts(ann) == {"Oak": edited("Oak").strip()}
+
+
+@pytest.mark.parametrize("is_upload", [False, True])
+async def test_a_mark_takes_from_a_team_only_what_she_alone_wrote(tmp_path, is_upload):
+    LoopClock.is_shared = True
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    files = {f"{name}.md": note(name) for name in ("Oak", "Ash", "Elm")}
+    async with ann.running(), ben.running(), browser_of(ann.daemon) as browser:
+
+        async def enter(files):
+            if is_upload:
+                address, plan = await drop(browser, "circle=garden", files)
+                return plan + await confirm(browser, address)
+            paths = (write(tmp_path, files) / name for name in files)
+            requests = [PublishRequest(str(path), audience="garden") for path in paths]
+            return repr([(await ann.daemon.items.service.publish(request)).warnings for request in requests])
+
+        await befriend(ann, ben)
+        await ann.daemon.social.circles.create("garden", CircleRequest(("Ben",)))
+        await enter(files)
+        await settle()
+        [oak] = (await items(ben))["Oak"]
+        await ben.daemon.items.service.edit(oak.item, EditRequest(text=edited("Oak")))
+        await settle()
+        # Only its path shows that a file with other words is the same note.
+        said = await enter(
+            {name: MARK + text for name, text in files.items()} | {"Elm.md": MARK + "My diary."}
+        )
+        await settle()
+        assert (await items(ben)).keys() == ({"Oak", "Elm"} if is_upload else {"Oak"})
+        assert "members can still open it" in said
+        assert ("still shared" if is_upload else "still have its earlier item") in said
 
 
 async def test_what_she_gave_in_pkn_outlasts_every_save(tmp_path):

@@ -354,4 +354,4 @@ def _missing_links_note(path: Path, error: DomainError) -> FileNote:
 
 
 def _details_of(file: SourceFile) -> tuple[object, ...]:
-    return file.content, file.names, file.front_matter, file.mentions
+    return file.content, file.names, file.front_matter, file.mentions, file.says_public

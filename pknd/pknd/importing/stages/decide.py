@@ -13,7 +13,7 @@ from pkn_protocol.control.work import (
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
-from pknd.importing.held_back.barred_items import UnmarkedFile, find_unmarked
+from pknd.importing.held_back.barred_items import list_marked_files
 from pknd.importing.held_back.doubted_files import check_doubted_files
 from pknd.importing.held_back.guessed_notes import list_questions
 from pknd.importing.held_back.newly_private import find_unnamed_items
@@ -25,6 +25,7 @@ from pknd.importing.held_back.unseen_content import (
 from pknd.importing.job import ImportJob
 from pknd.importing.limits import Cause, ShownBy
 from pknd.importing.matching.item_matching import keep_current_folders, match_existing_items
+from pknd.importing.matching.marked_uploads import find_marked_uploads
 from pknd.importing.pruning import returns_from_trash
 from pknd.importing.reporting.left_behind import (
     find_replaced_versions,
@@ -41,12 +42,11 @@ from pknd.importing.structure.link_resolution import LinkResolver
 from pknd.importing.structure.relinking import may_lack_links
 from pknd.items.publishing.uploads import is_empty_file
 from pknd.items.sources.erased_words import ERASED_NOTICE
+from pknd.items.sources.marks import UnmarkedFile, find_unmarked
 from pknd.items.sources.planning import AudienceRules, FilePlan, plan_as_page, plan_file
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.sources.source_files import (
-    SourceFile,
-)
+from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _RETURNS_NOTICE = "its item returns from the trash"
 
@@ -90,6 +90,8 @@ class ImportPlan:
     """The files whose items have to leave the trash before anything is written."""
     unmarked: Sequence[UnmarkedFile]
     """The files that are first to get back the items that a mark has parted them from."""
+    marked_uploads: Sequence[Source]
+    """The items of earlier uploads that have more readers than their files now allow."""
     doubted: Sequence[SourceFile]
     """Files that look new, but that the user may have retracted or kept private before."""
     continued: Mapping[int, FileNote]
@@ -191,7 +193,8 @@ class _Planner:
             folder_plan,
             to_relink,
             [plan for plan in to_write.values() if returns_from_trash(self._db, plan.source)],
-            find_unmarked(db, scan, to_write.values()),
+            find_unmarked(db, scan.marked_items, to_write.values()),
+            self._find_marked_uploads(folder_plan) if scan.is_upload else (),
             doubted,
             continued,
             unconfirmed,
@@ -206,6 +209,11 @@ class _Planner:
                 if number in self._decisions and self._decisions[number].action is not Action.SKIP
             },
         )
+
+    def _find_marked_uploads(self, folder_plan: FolderPlan) -> list[Source]:
+        plans = {number: decision.plan for number, decision in self._decisions.items() if decision.plan}
+        limits = {number: file.limit for number, file in list_marked_files(self._scan, plans).items()}
+        return list(find_marked_uploads(self._db, self._job, self._scan, limits, folder_plan))
 
     def _find_seeking_files(self) -> dict[int, Collection[Cause]]:
         """Find the new files that lack a yes, and their attachments, each with the checks that hold it.

@@ -8,18 +8,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pkn_protocol.records.ids import Cid
-from pknd.importing.held_back.barred_items import find_marked
+from pknd.importing.held_back.barred_items import list_marked_files
 from pknd.importing.job import ImportJob
 from pknd.importing.matching.missing_files import is_on_absent_drive
-from pknd.importing.pruning import Pruned, Pruner
+from pknd.importing.pruning import Pruned, Pruner, split_by_writers
 from pknd.importing.scan import ImportScan
 from pknd.importing.stages.match import MatchedFiles
-from pknd.items.deleting.plans import has_other_authors
+from pknd.items.sources.marks import find_marked
 from pknd.items.sources.planning import FilePlan
-from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.sources.gone_files import add_marked, gone_from, select_live, with_fate
 from pknd.storage.store.sources.source_files import Fate, GoneCause, Source, sources_below, sources_of
 
@@ -48,7 +44,7 @@ def plan_gone_files(
         )
         left = (*matched.missing, *filter(None, displaced))
         sources += (source for source in left if len(sources_of(db, source.item)) == 1)
-        sources += find_marked(db, scan, plans)
+        sources += _find_marked(db, job, scan, plans)
     gone = [
         source
         for source in select_live(db, sources)
@@ -66,7 +62,7 @@ def plan_gone_files(
         return source.cause is not None or not may_be_elsewhere
 
     certain = [] if _are_many(db, job, recent) else filter(is_certain, recent)
-    unasked = [source for source in certain if not _has_other_writers(db, job.people, source.item)]
+    unasked = split_by_writers(db, job.people, certain).trashed
     return Pruned(unasked, [source for source in gone if source not in unasked])
 
 
@@ -74,7 +70,7 @@ async def prune(
     job: ImportJob, scan: ImportScan, matched: MatchedFiles, plans: Mapping[int, FilePlan], pruner: Pruner
 ) -> Pruned:
     """Carry out the fates. `plans` has the files whose items are up to date now."""
-    if marked := await job.read_store(lambda db: find_marked(db, scan, plans)):
+    if marked := await job.read_store(lambda db: _find_marked(db, job, scan, plans)):
         await job.env.store.write(partial(add_marked, sources=marked, now=job.env.now()))
     planned = await job.read_store(lambda db: plan_gone_files(db, job, scan, matched, {}))
     done = await pruner.trash(planned.trashed)
@@ -91,6 +87,12 @@ async def prune(
     if job.request.prune and scan.keeps_audience:
         await pruner.set_fate(await job.read_store(find_trashed), Fate.SETTLED)
     return replace(done, staying=staying)
+
+
+def _find_marked(
+    db: sqlite3.Connection, job: ImportJob, scan: ImportScan, plans: Mapping[int, FilePlan]
+) -> list[Source]:
+    return find_marked(db, job.people, list_marked_files(scan, plans).values())
 
 
 def _is_due(job: ImportJob, source: Source) -> bool:
@@ -115,9 +117,3 @@ def _are_many(db: sqlite3.Connection, job: ImportJob, gone: Sequence[Source]) ->
     present = (source for folder in job.folders for source in sources_below(db, folder, 2 * len(gone)))
     others = {source.item for source in present if source.path not in barred_paths}
     return len(others.difference(source.item for source in gone)) < len(gone)
-
-
-def _has_other_writers(db: sqlite3.Connection, people: PeopleView, item: Cid) -> bool:
-    state = state_of(db, item)
-    writers = {version.record.author for version in stored_versions(db, item) if version.shown}
-    return writers | {state.creator} != {people.me} or has_other_authors(db, people, state)

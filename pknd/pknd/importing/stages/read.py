@@ -23,13 +23,14 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.importing.file_scanner import FileScanner
 from pknd.importing.file_selection import walk_request
-from pknd.importing.held_back.barred_items import is_emptied
 from pknd.importing.job import ImportJob
 from pknd.importing.scan import ImportScan, ScannedFile, begin_scan
 from pknd.importing.unread_files import UnreadFiles
 from pknd.importing.uploaded_documents import choose_documents
 from pknd.items.publishing.drafts import analysis_input_of
+from pknd.items.sources.files import is_emptied
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.storage.store.sources.source_files import has_sources
 
 _FILES_PER_READ = 64
@@ -107,9 +108,7 @@ async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progre
     left_out = [*found.left_out, *(job.selection.left_out if job.selection else ())]
     unread = await job.read_store(lambda db: UnreadFiles(db, job, scan, paths))
     pending_paths = [path for path in paths if path not in scan.unread]
-    emptied = await job.read_store(
-        lambda db: {path for path in pending_paths if is_emptied(db, path)} if has_sources(db) else set()
-    )
+    emptied = await job.read_store(partial(_find_emptied, scan=scan, paths=pending_paths))
     pending_paths = [path for path in pending_paths if path not in emptied]
     read_count = 0
     while pending_paths := pending_paths or await job.read_store(
@@ -126,7 +125,19 @@ async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progre
         yield Progress(read_count, None, format_path(chunk[-1]))
     if scan.keeps_audience:
         await job.read_store(partial(scanner.read_parts_shared_early, files=block_files, left_out=left_out))
-    yield ReadFiles(replace(found, paths=paths), scan, scanner, unread, left_out, sorted(emptied))
+    yield ReadFiles(replace(found, paths=paths), scan, scanner, unread, left_out, sorted(emptied.values()))
+
+
+def _find_emptied(db: sqlite3.Connection, scan: ImportScan, paths: Sequence[Path]) -> dict[Path, Path]:
+    """Map the emptied files to their stored paths. Another program's export may have blank entries."""
+    emptied = {}
+    for path in paths if has_sources(db) else ():
+        stored_path = scan.converted.stable_path(path)
+        if (stored_path == path or stored_path.parent in ZIPPED_FOLDERS) and is_emptied(
+            db, path, stored_path
+        ):
+            emptied[path] = stored_path
+    return emptied
 
 
 def _begin_analysis(job: ImportJob, texts: Sequence[ParsedContent], expected_chars: int) -> None:

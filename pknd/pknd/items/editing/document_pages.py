@@ -72,7 +72,7 @@ from pknd.storage.store.records.items.other_writers import OtherWriters
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
 from pknd.storage.store.sources.canonical_paths import canonical_path
-from pknd.storage.store.sources.source_files import sources_of
+from pknd.storage.store.sources.source_files import Source, sources_of
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
@@ -89,6 +89,7 @@ class ConversionResult:
     notes: tuple[str, ...] = ()
     """Warnings for the user."""
     is_unchanged: bool = False
+    marked: Sequence[Source] = ()  # as in `PlannedWrite`
 
 
 class DocumentConverter:
@@ -164,7 +165,12 @@ class DocumentConverter:
             lambda db: plan_publication(db, store.files, publisher, publish_input, request, default_audience),
         )
         if isinstance(publication_plan, UnchangedItem):
-            return ConversionResult(publication_plan.record, publication_plan.warnings, is_unchanged=True)
+            return ConversionResult(
+                publication_plan.record,
+                publication_plan.warnings,
+                is_unchanged=True,
+                marked=publication_plan.marked,
+            )
         planned = publication_plan.draft
         if (folder := checked_optional_folder(request.folder)) is not None:
             await store.read(partial(publisher.check_folder, audience=planned.audience, path=folder))
@@ -190,6 +196,7 @@ class DocumentConverter:
                 *notes,
                 *([] if not merge_message or isinstance(merge_message, Notice) else [merge_message]),
             ),
+            marked=publication_plan.marked,
         )
 
     def _may_convert(self, audience: str | None, *, is_own: bool) -> bool:

@@ -16,7 +16,9 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_system import presence
 from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.items.audience_changes import first_stored_version, replacement_of
 from pknd.storage.store.records.items.places import refilings
@@ -27,6 +29,7 @@ from pknd.storage.store.sources.canonical_paths import (
     canonical_path,
     is_export_entry,
 )
+from pknd.storage.store.sources.gone_files import gone_from
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
@@ -50,6 +53,8 @@ _DIGEST_BYTES = 16
 _SHORT_DIGEST_BYTES = 8
 _MIN_DISTINCTIVE_BYTES = 64
 """Size in bytes below which two files may have the same content by chance."""
+_MAX_BLANK_BYTES = 16
+"""An editor may leave a line's end or two in a file whose text was deleted."""
 
 
 def snapshot_file(path: Path, parsed: ParsedContent, names: Iterable[str] = ()) -> SourceFile:
@@ -57,7 +62,13 @@ def snapshot_file(path: Path, parsed: ParsedContent, names: Iterable[str] = ()) 
     front_matter = digest_of_content("\n".join(parsed.front_matter.splitlines()).encode())
     content = _content_digest(path, parsed) if parsed.file_digests is None else parsed.file_digests[1]
     return SourceFile(
-        path, digest_of_file(path, parsed), content, tuple(names), front_matter, properties=parsed.properties
+        path,
+        digest_of_file(path, parsed),
+        content,
+        tuple(names),
+        front_matter,
+        properties=parsed.properties,
+        says_public=parsed.audience == PUBLIC,
     )
 
 
@@ -67,6 +78,25 @@ def find_source(
     """Find the item that was published from a file. The file may have moved since."""
     known_source = source_at(db, file.path) or _find_republished_source(db, file)
     return find_moved_source(db, file, matched_paths) if known_source is None else known_source
+
+
+def is_emptied(db: sqlite3.Connection, path: Path, stored_path: Path | None = None) -> bool:
+    """Tell whether a file is blank, although an item was published from another content at its path.
+
+    A zip's entry is known by a `stored_path`.
+    """
+    try:
+        if path.stat().st_size > _MAX_BLANK_BYTES:
+            return False
+        with open_regular(path) as file:
+            data = file.read(_MAX_BLANK_BYTES)
+    except OSError:
+        return False  # Its import reports that.
+    if data.strip():
+        return False
+    if (source := source_at(db, stored_path or path)) is None:
+        return bool(gone_from(db, stored_path or path))
+    return source.file.content not in (b"", digest_of_content(data))
 
 
 def find_moved_source(

@@ -57,7 +57,9 @@ from pknd.items.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.items.sources.existing_items import is_another_mail
 from pknd.items.sources.file_matcher import MAY_BE_RENAMED
 from pknd.items.sources.file_versions import with_source_hash
-from pknd.items.sources.files import snapshot_file
+from pknd.items.sources.files import is_emptied, snapshot_file
+from pknd.items.sources.folder_choices import FolderChoices
+from pknd.items.sources.marks import MarkedFile, UnmarkedFile, find_marked, find_unmarked, list_marked_items
 from pknd.items.sources.planning import (
     LEAVES_TRASH_WARNING,
     AudienceRules,
@@ -67,6 +69,7 @@ from pknd.items.sources.planning import (
     find_requested_copy,
     plan_file,
 )
+from pknd.items.sources.public_marks import PublicMarks
 from pknd.items.sources.single_files import SingleMatch, match_single_file
 from pknd.items.versions.editors import check_may_edit, is_own
 from pknd.items.versions.successors import find_replaced_ids
@@ -110,6 +113,8 @@ class PlannedWrite:
 
     draft: UnsignedVersion
     warnings: tuple[str, ...] = ()
+    marked: Sequence[Source] = ()  # the file's earlier items, whose readers it no longer allows
+    unmarked: Sequence[UnmarkedFile] = ()  # the item that is to return instead, since its mark is gone
 
 
 @value_class
@@ -121,6 +126,7 @@ class UnchangedItem:
     matched_sources: tuple[Source, ...] = ()  # the existing item that the file was just matched to
     warnings: tuple[str, ...] = ()
     properties: Sequence[UnsignedRecord] = ()  # the records of a file's properties that the item lacks
+    marked: Sequence[Source] = ()  # as in `PlannedWrite`
 
 
 def capture_input(request: PublishRequest) -> PublishInput:
@@ -224,7 +230,7 @@ def prepare_publication(
                 ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward` and `relays`"
             )
         planned = replace(planned, draft=planned.draft.with_fields(onward=True, relays=request.relays))
-    planned = PlannedWrite(with_source_hash(planned.draft.with_usual_kind()), planned.warnings)
+    planned = replace(planned, draft=with_source_hash(planned.draft.with_usual_kind()))
     read_from = None if request.path is None else Path(request.path)
     draft = replace(planned.draft, read_from=read_from, origin=origin, may_widen=bool(request.widen))
     [signed_draft] = publisher.sign_all([amend(draft) if amend else draft])
@@ -326,7 +332,12 @@ def plan_publication(
     )
     source = match.source
     item = None if source is None else source.item
+    if item is not None and is_emptied(db, file.path):
+        problem = f"{format_path(file.path)} is empty now, so its item keeps its content"
+        raise DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.TRASH_ITEM, {"item": cid_text(item)}))
     file_content = settle_guess(db, files, file_content, item, people, request.audience)
+    if source is not None and file_content.audience is None:
+        file_content = _limit_by_lost_mark(db, files, source, file, file_content, request, default_audience)
     stays_private = match.is_lookalike and not (request.audience or file_content.audience)
     requested = PRIVATE if stays_private else request.audience
     rules = AudienceRules(default_audience, requested, file_content.audience, may_widen=True)
@@ -339,11 +350,15 @@ def plan_publication(
     if source is not None and source.gone:
         # Another file may have its old path by now.
         file_plan = replace(file_plan, is_relocated=True)
+    limit = None if file_content.is_private_in_doubt else file_content.audience
+    marked = find_marked(db, people, [MarkedFile(file_plan, limit)] if limit and source else [])
+    unmarked = find_unmarked(db, list_marked_items(db), [file_plan]) if file_plan.left else []
     if file_plan.current_id is None:
         check_audience(
             file_plan.left or PUBLIC,
             file_plan.audience,
-            candidates=_list_movable_item(db, file_plan, file_content, people),
+            candidates=() if unmarked else _list_movable_item(db, file_plan, file_content, people),
+            as_copy=current_consent().can_ask and not unmarked,
         )
     newest = None if file_plan.current_id is None else get_record(db, file_plan.current_id)
     cautions: tuple[str, ...] = () if file_plan.caution is None else (file_plan.caution,)
@@ -355,12 +370,16 @@ def plan_publication(
     if newest is not None and file_plan.is_same:
         if _matches_request(db, newest.record, request):
             moved = None if file_plan.moved_from is None else (file_plan.moved_from, file.path)
+            rows = match.discovered
+            if source is not None and source.file.says_public != file.says_public:
+                rows += (replace(source, file=file_plan.file),)
             return UnchangedItem(
                 newest.record,
                 moved,
-                match.discovered,
+                rows,
                 (*narrowing, *cautions),
                 drafts_for_unchanged_file(db, file_plan),
+                marked,
             )
         check_may_edit(state_of(db, newest.record.item_id), people)
         cautions = (LEAVES_TRASH_WARNING,) if cautions else ()
@@ -379,7 +398,7 @@ def plan_publication(
         raise DomainError(ErrorCode.CONFLICT, f"{format_path(file.path)}: {ERASED_NOTICE}", CHECK_FILE_HINT)
     draft, warning = draft_file_version(db, files, file_plan, file_content, people, default_lang=default_lang)
     warnings = [*narrowing, *cautions, *filter(None, [warning])]
-    if file_plan.left is not None and source is not None:
+    if file_plan.left is not None and source is not None and source.item not in {old.item for old in marked}:
         attached = plan_attachments(db, [source.item], people)
         attachment_count = sum(attachment.new_audience != attachment.audience for attachment in attached)
         if names := [
@@ -398,7 +417,23 @@ def plan_publication(
         parsed=apply_request_fields(draft.parsed, request),
         keep_metadata=request.keep_metadata,
     )
-    return PlannedWrite(draft, tuple(warnings))
+    return PlannedWrite(draft, tuple(warnings), marked, unmarked)
+
+
+def _limit_by_lost_mark(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    source: Source,
+    file: SourceFile,
+    parsed: ParsedContent,
+    request: PublishRequest,
+    default_audience: str,
+) -> ParsedContent:
+    """Make a shared note private if its public mark has been deleted."""
+    choice = FolderChoices(db).find(file.path.parent) if source.file.says_public else None
+    usual_audience = request.audience or (choice.audience if choice else default_audience)
+    reason = PublicMarks(db, files).find_loss(source, file, file.path, usual_audience)
+    return parsed if reason is None else replace(parsed, audience=PRIVATE, audience_reason=reason)
 
 
 def _list_movable_item(

@@ -30,7 +30,9 @@ from pknd.storage.store.sources.standalone import forget_standalone, is_standalo
 
 # Size of the hashes that mark retracted files. Only hashes are stored, since path and text must be erased.
 _MARK_HASH_BYTES = 16
-_COLUMNS = "path, digest, item, record, content, names, front_matter, mentions, gone, fate, cause"
+_COLUMNS = (
+    "path, digest, item, record, content, names, front_matter, mentions, gone, fate, cause, says_public"
+)
 
 
 class Fate(StrEnum):
@@ -71,6 +73,7 @@ class SourceFile:
     """Hashes of the names that the file's links mention."""
     properties: str = field(default="", compare=False)
     """The properties of a file that was just read. They are stored with its item, and not with the file."""
+    says_public: bool = field(default=False, compare=False)
 
 
 @value_class
@@ -215,7 +218,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     insert_rows(
         db,
         f"INSERT OR REPLACE INTO source ({_COLUMNS})",
-        11,
+        12,
         [
             (
                 os.fsencode(source.path),
@@ -229,6 +232,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
                 0,
                 None,
                 None,
+                source.file.says_public,
             )
             for source in sources
         ],
@@ -238,8 +242,8 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
 def update_source_details(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
     """Update the files' digests and names."""
     db.executemany(
-        "UPDATE source SET digest = ?, content = ?, names = ?, front_matter = ?, mentions = ?"
-        " WHERE path = ? AND gone = 0",
+        "UPDATE source SET digest = ?, content = ?, names = ?, front_matter = ?, mentions = ?,"
+        " says_public = ? WHERE path = ? AND gone = 0",
         [
             (
                 file.digest,
@@ -247,6 +251,7 @@ def update_source_details(db: sqlite3.Connection, files: Iterable[SourceFile]) -
                 _encode_names(file.names),
                 file.front_matter,
                 file.mentions,
+                file.says_public,
                 os.fsencode(file.path),
             )
             for file in files
@@ -369,7 +374,7 @@ def take_sources_back(db: sqlite3.Connection, item: Cid) -> None:
         return
     TRASHED_SOURCES.of(item).remove(db)
     rows = list(map(_with_all_columns, rows))
-    db.executemany(f"INSERT OR IGNORE INTO source ({_COLUMNS}) VALUES ({', '.join('?' * 11)})", rows)  # noqa: S608
+    db.executemany(f"INSERT OR IGNORE INTO source ({_COLUMNS}) VALUES ({', '.join('?' * 12)})", rows)  # noqa: S608
     sources = sources_of(db, item)
     present = [source for source in sources if not source.gone and _path_mark(source.path).exists(db)]
     put_sources(db, present)
@@ -460,15 +465,23 @@ def select_sources(
 
 
 def _source_from_row(row: Sequence[Any]) -> Source:
-    path, digest, item, record, content, names, front_matter, mentions, gone, fate, cause = row
+    path, digest, item, record, content, names, front_matter, mentions, gone, fate, cause, says_public = row
     aliases = tuple(json.loads(names)) if names else ()
-    file = SourceFile(Path(os.fsdecode(path)), digest, content, aliases, front_matter, mentions)
+    file = SourceFile(
+        Path(os.fsdecode(path)),
+        digest,
+        content,
+        aliases,
+        front_matter,
+        mentions,
+        says_public=bool(says_public),
+    )
     return Source(file, Cid(item), Cid(record), gone, fate and Fate(fate), cause and GoneCause(cause))
 
 
 def _with_all_columns(row: Sequence[Any]) -> Sequence[Any]:
-    """Complete a row that an earlier release has set aside, which lacks up to four of the last columns."""
-    return (*row, *(None, 0, None, None)[len(row) - 7 :])
+    """Complete a row that an earlier release has set aside, which lacks up to five of the last columns."""
+    return (*row, *(None, 0, None, None, None)[len(row) - 7 :])
 
 
 def _encode_names(names: Sequence[str]) -> str | None:
