@@ -6,15 +6,17 @@ import { joinBackward, splitBlock, toggleMark, wrapIn } from "prosemirror-comman
 import { closeHistory, history, redo, undo } from "prosemirror-history";
 import type { Node } from "prosemirror-model";
 import { type Command, EditorState, TextSelection, type Transaction } from "prosemirror-state";
-import { addColumnAfter, addRowAfter, goToNextCell, tableEditing } from "prosemirror-tables";
+import { addColumnAfter, addRowAfter, deleteColumn, goToNextCell, tableEditing } from "prosemirror-tables";
 import type { EditorView } from "prosemirror-view";
 import type { Batch } from "../../pknd/browser/editor/live/batches.ts";
 import { Binding } from "../../pknd/browser/editor/live/binding.ts";
 import { Line, type Update } from "../../pknd/browser/editor/live/line.ts";
+import type { MergeNow } from "../../pknd/browser/editor/live/table-clashes.ts";
 import { sparingUndo } from "../../pknd/browser/editor/live/undo.ts";
 import { commentSpans } from "../../pknd/browser/editor/markdown/comments.ts";
 import { open, parse, type Source, schema } from "../../pknd/browser/editor/markdown/index.ts";
 import { closeLongComment, shortcuts } from "../../pknd/browser/editor/rules.ts";
+import { move } from "../../pknd/browser/editor/tables.ts";
 
 const ROUNDS = Number(process.argv[2] ?? 3);
 const TEXT = "Topics  __first__.\n\n* one\n* two\n\n|A|B|\n|-|-|\n|left|right|\n\nThe end.\n";
@@ -32,6 +34,7 @@ class Tab {
   readonly line: Line;
   readonly source: Source;
   state: EditorState;
+  merge?: MergeNow;
 
   constructor(
     public host: Host,
@@ -57,7 +60,7 @@ class Tab {
   run = (command: Command) => command(this.state, this.dispatch);
   text = () => this.source.save(this.state.doc).text;
   show = (update: Update | null) => update && this.binding.show(this, update);
-  pull = () => this.show(this.line.receive(0, this.host.batches, this.host.head));
+  pull = () => this.show(this.line.receive(0, this.host.batches, this.host.head, this.merge));
 
   push(): void {
     const batches = this.line.offer();
@@ -254,6 +257,55 @@ test("a table that two people widen and lengthen is mended once", () => {
     ben.state.doc.child(2).children.map((row) => row.childCount),
     [3, 3, 3],
   );
+});
+
+test("typing waits for no merge, unless a colleague reshapes its table", () => {
+  const [ann, ben] = pair();
+  ann.merge = ben.merge = () => assert.fail("a merge");
+  ann.at("left").type(" a");
+  ben.at("left", true).run(toggleMark(schema.marks.em));
+  ben.at("right").type(" b");
+  settle(ann, ben);
+  ann.at("right").run(addRowAfter);
+  ben.at("end").type("\nof it");
+  settle(ann, ben);
+});
+
+test("a caret and a hidden comment move with their cell, and a deleted cell's caret leaves the table", () => {
+  const [ann, ben] = pair(TEXT.replace("right", "right%%secret%%"));
+  ann.at("le");
+  ben.at("right").run(move("column", () => 0));
+  settle(ben, ann);
+  ann.type("a");
+  assert.match(ann.text(), /\|right%%secret%%\|leaft *\|/);
+  settle(ann, ben);
+  ben.at("leaft").run(deleteColumn);
+  settle(ben, ann);
+  ann.type("on");
+  assert.match(ann.text(), /\|right%%secret%%\|\n\non\n\nThe end/);
+});
+
+test("a table's edits are merged once, although another tab brings in some of them", () => {
+  const [ann, ben] = [new Tab(new Host()), new Tab(new Host())];
+  // The daemon would move his value along with her column.
+  const merge: MergeNow = ({ mine, since, theirs }) => {
+    const [old, now] = [since, mine].map((text) => /left\w*/.exec(text)?.[0] ?? "");
+    assert.match(theirs, new RegExp(`right \\| ${old} `));
+    return theirs.replace(old, now);
+  };
+  ann.merge = ben.merge = merge;
+  ann.at("right").run(move("column", () => 0));
+  settle(ann);
+  ben.at("left").type("1");
+  settle(ben);
+  const branch = ben.host.batches;
+  ben.type("2");
+  ben.host = ann.host;
+  ben.pull();
+  ben.type("3");
+  ann.show(ann.line.adopt(0, branch, merge));
+  settle(ann, ben);
+  assert.match(ann.text(), /\|right\|left123\|/);
 });
 
 test("hidden comments and unpublished files stay with their writer, and keep their places", () => {

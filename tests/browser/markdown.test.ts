@@ -77,6 +77,15 @@ const EXAMPLES: [name: string, before: string, words: string, steps: Step[], exp
     "|A|  |B|\n|-| --- |:-|\n|c|  |d|\n",
   ],
   ["a column is deleted", TABLE, "A^", [deleteColumn], "| B    |\n|:-----|\n| two  |\n"],
+  ["a cell beyond the head is shown", "|A|\n|-|\n|b|c|\n", "c", ["d"], "|A|  |\n|-| --- |\n|b|d|\n"],
+  [
+    "it outlasts a deleted column",
+    "|A|B|\n|-|-|\n|c|d|e|\n",
+    "A^",
+    [deleteColumn],
+    "|B|  |\n|-| --- |\n|d|e|\n",
+  ],
+  ["a comment there stays", "|A|B|\n|-|-|\n|c|d|%%e%%|\n", "A^", [deleteColumn], "|B|\n|-|\n|d|%%e%%|\n"],
   ["a column is aligned", TABLE, "A^", [setCellAttr("align", "right")], TABLE.replace("-----|:", "----:|:")],
   ["a callout keeps its dialect", "!!! tip\n    a\n", "a^", [splitBlock, "b"], "!!! tip\n    a\n\n    b\n"],
   ["a callout's title changes", "> [!Tip|x]+ a\n> b\n", "a", ["c"], "> [!Tip|x]+ c\n> b\n"],
@@ -142,6 +151,14 @@ test("tables that would unfold to millions of cells stay source", () => {
     ["raw_block"],
   );
   assert.equal(source.write(source.doc), text);
+});
+
+test("a table's conflicts are one block with all its rows", () => {
+  const text = "|A|\n|-|\n<<<<<<<\n|b|\n=======\n>>>>>>>\n|c|\n|d|\n<<<<<<<\n=======\n|e|\n>>>>>>>\n|f|";
+  assert.deepEqual(
+    parse(`${text}\n\ng\n`).children.map((block) => block.textContent),
+    [text, "g"],
+  );
 });
 
 test("any text is kept byte for byte", () => {

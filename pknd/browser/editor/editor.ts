@@ -77,6 +77,8 @@ export class Editor {
   hasCaret = false;
   /** Called when the writer has moved the caret, or typing has only taken it along. */
   onSelected = (_isTakenAlong: boolean) => {};
+  /** Name the writer at a tab of the shared draft, as in "Ben’s". */
+  ownerOf = (_tab: string): string | undefined => undefined;
   private readonly host: Host;
   private readonly menu = new Menu();
   private parted!: Parted;
@@ -88,7 +90,12 @@ export class Editor {
     this.binding = new Binding((name) => host.isUnpublished(name));
     this.view = new EditorView(place, {
       state: this.read(text),
-      nodeViews: nodeViews(this.menu, host, () => this.keepable()),
+      nodeViews: nodeViews(
+        this.menu,
+        host,
+        () => this.keepable(),
+        (tab) => this.ownerOf(tab),
+      ),
       attributes: {
         class: "prose",
         role: "textbox",

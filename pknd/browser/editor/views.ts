@@ -56,7 +56,11 @@ const hasContent = (drawn: DocumentFragment) =>
 function chosen(conflict: Node, source: string): readonly Node[] {
   const lost = commentsIn(conflict).filter(({ text }) => !source.includes(text));
   const comments = lost.map(({ text }) => nodes.comment.create({ text }));
-  return [...parse(source).children, ...(lost.length ? [nodes.paragraph.create(null, comments)] : [])];
+  // A table's further conflicts have the same writers.
+  const blocks = parse(source).children.map((block) =>
+    block.attrs.kind === "conflict" ? block.type.create(conflict.attrs, block.content) : block,
+  );
+  return [...blocks, ...(lost.length ? [nodes.paragraph.create(null, comments)] : [])];
 }
 
 const task: NodeViewConstructor = (node, view, getPos) => {
@@ -88,6 +92,7 @@ export function nodeViews(
   menu: Menu,
   host: Host,
   keepable: () => Promise<Keepable>,
+  ownerOf: (tab: string) => string | undefined,
 ): Record<string, NodeViewConstructor> {
   const drawings = new Drawings(host);
 
@@ -146,7 +151,11 @@ export function nodeViews(
           () => sample,
           (drawn) => hasContent(drawn) && words.replaceChildren(drawn),
         );
-      const name = element("small", {}, host.sides[index] ?? `Wording ${index + 1}`);
+      const owners = [
+        ...new Set<string | undefined>(node.attrs.tabs.split(" ")[index]?.split(",").map(ownerOf)),
+      ];
+      const owner = owners.every(Boolean) && conflict.samples.length === 2 ? owners.join(" and ") : "";
+      const name = element("small", {}, host.sides[index] ?? (owner || `Wording ${index + 1}`));
       const keepThis = button("Keep this", () => keep(conflict.wordings[index]));
       return element("div", {}, name, words, keepThis);
     });

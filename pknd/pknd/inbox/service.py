@@ -30,6 +30,7 @@ from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.sign_offs import ReadRequest, ToRead
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.questions.state import QuestionStatus, question_status_of
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_cid
@@ -54,7 +55,7 @@ from pknd.inbox.watching import list_watched
 from pknd.inbox.without_private import MayKnow, without_private
 from pknd.items.reading.filters import saved_filters
 from pknd.items.reading.summaries import SourceDevices, summary_of
-from pknd.items.versions.item_text import read_merged_text, versions_behind
+from pknd.items.versions.item_text import load_versions, read_merged_text, versions_behind
 from pknd.social.circles.members.guests import list_guests
 from pknd.social.trust.audiences import circle_name, find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -659,8 +660,12 @@ def _count_conflicting_versions(db: sqlite3.Connection, files: BlockFiles, state
     """
     text_merge = state.text_merge
     count = len(versions_behind(db, text_merge.merged))
-    text = read_merged_text(db, files, text_merge) if count > 1 else None
-    return (count if text is not None and text.conflicts else 1) + len(text_merge.unmerged)
+    # A single version of a shared draft can have the wordings of two writers.
+    may_conflict = count > 1 or any(
+        body_of(each.record).draft for each in load_versions(db, text_merge.merged)
+    )
+    text = read_merged_text(db, files, text_merge) if may_conflict else None
+    return (max(count, 2) if text is not None and text.conflicts else 1) + len(text_merge.unmerged)
 
 
 def _describe_watch(saved: SavedWatch, view: PeopleView, unread_count: int) -> Watch:

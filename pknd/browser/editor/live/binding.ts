@@ -1,12 +1,16 @@
 // The tie between an editor's state and a shared draft.
 
+import { GapCursor } from "prosemirror-gapcursor";
 import { type Node, Slice } from "prosemirror-model";
 import { type EditorState, Plugin, TextSelection, type Transaction } from "prosemirror-state";
+import { isInTable } from "prosemirror-tables";
 import { ReplaceStep, type Step, Transform } from "prosemirror-transform";
+import { mapWithCells } from "./cell-places.ts";
 import { changesOf, stepsBetween } from "./changes.ts";
 import { carried, type Line, type Update } from "./line.ts";
 import * as hidden from "./private.ts";
 import { rebase } from "./rebase.ts";
+import type { MergeNow } from "./table-clashes.ts";
 
 /** Marks a transaction that brings colleagues' changes, and the states that it leads to. */
 export const REMOTE = "remote";
@@ -78,7 +82,7 @@ export class Binding {
   }
 
   /** Show a draft. What the editor has changed since `ancestor` becomes a part of it. */
-  bind(view: Shown, line: Line, ancestor: Node | null): void {
+  bind(view: Shown, line: Line, ancestor: Node | null, merge?: MergeNow): void {
     const { doc } = view.state;
     if (ancestor && ancestor !== doc && !this.spans.length) {
       // A half-typed comment comes back from Markdown as plain text.
@@ -89,7 +93,7 @@ export class Binding {
     const first = hidden.parted(doc, this.spans, this.isUnpublished);
     this.spans.push(...hidden.spacesBeside(first.pieces, first.shared, ancestor ?? line.doc));
     const { shared, pieces } = hidden.parted(doc, this.spans, this.isUnpublished);
-    const { runs, mapping, changes } = carried(ancestor ?? shared, shared, line.doc);
+    const { runs, mapping, changes } = carried(ancestor ?? shared, shared, line.doc, ["", line.tab], merge);
     line.type(runs[0].steps.filter((step) => step !== null));
     [this.line, this.pieces] = [line, pieces];
     this.show(view, { mapping, changes });
@@ -99,7 +103,9 @@ export class Binding {
   show(view: Shown, { mapping, changes, steps }: Update): void {
     if (!this.line) return;
     const { tr, selection, storedMarks, doc: before } = view.state;
-    const { doc, pieces, spans, moved } = hidden.rejoined(this.line.doc, this.pieces, mapping);
+    const [old, now] = [this.pieces.length ? this.shared(before) : before, this.line.doc];
+    const map = (pos: number, side: number) => mapWithCells(old, now, mapping, pos, side);
+    const { doc, pieces, spans, moved } = hidden.rejoined(now, this.pieces, map);
     [this.pieces, this.spans] = [pieces, spans];
     const expected = changes.map(({ from, to, removed }) => {
       const start = hidden.toShown(pieces, from, 1);
@@ -110,7 +116,12 @@ export class Binding {
     if (selection instanceof TextSelection) {
       // The caret stays with the writer's own last letter.
       const place = (pos: number) => tr.doc.resolve(moved(pos, pos < selection.to ? 1 : -1));
-      tr.setSelection(TextSelection.between(place(selection.anchor), place(selection.head), -1));
+      const $head = place(selection.head);
+      // If its cell is gone, the next words must not enter another one.
+      const hasLostCell = isInTable(view.state) && !$head.parent.inlineContent;
+      tr.setSelection(
+        hasLostCell ? new GapCursor($head) : TextSelection.between(place(selection.anchor), $head, -1),
+      );
     }
     remoteDocs.add(tr.doc);
     this.isReceiving = true;

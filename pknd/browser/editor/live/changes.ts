@@ -2,7 +2,7 @@
 
 import type { Node } from "prosemirror-model";
 import { ReplaceStep, type Step, type StepMap, Transform } from "prosemirror-transform";
-import { gapsOf, matches } from "../markdown/diff.ts";
+import { type Gap, gapsOf, matches, pairGap } from "../markdown/diff.ts";
 
 /** A range of a changed document, and the size of what stood there before. */
 export interface Change {
@@ -86,10 +86,27 @@ function tokensOf(blocks: readonly Node[], start: number): { keys: string[]; sta
 
 const sizeOf = (blocks: readonly Node[]) => blocks.reduce((sum, block) => sum + block.nodeSize, 0);
 
+export const isConflict = (node: Node) => node.attrs.kind === "conflict" && node.type.name === "raw_block";
+/** A table's conflict is one block with all its rows. */
+export const mayBeTable = (node: Node) => node.type.name === "table" || isConflict(node);
+
+/** List the runs of blocks that differ. A changed table is a run of its own, so that no step crosses its edge. */
+function changedRuns(old: readonly Node[], now: readonly Node[]): Gap[] {
+  const found = matches(old.map(keyOf), now.map(keyOf));
+  for (const gap of gapsOf(found, old.length))
+    pairGap(found, gap, (i, j) => Number(mayBeTable(old[i]) && mayBeTable(now[j])));
+  const tables = found.flatMap((i, j): Gap[] =>
+    i < 0 || keyOf(old[i]) === keyOf(now[j]) ? [] : [[i, i + 1, j, j + 1]],
+  );
+  return [...gapsOf(found, old.length), ...tables].sort(
+    (one, other) => one[0] - other[0] || one[2] - other[2],
+  );
+}
+
 /** Compare two documents: the blocks that differ, and the words within each run of them. */
 export function compared(doc: Node, target: Node): { blocks: Change; words: Change[] }[] {
   const [old, now] = [doc.children, target.children];
-  return gapsOf(matches(old.map(keyOf), now.map(keyOf)), old.length).map(([i, iEnd, j, jEnd]) => {
+  return changedRuns(old, now).map(([i, iEnd, j, jEnd]) => {
     const from = sizeOf(now.slice(0, j));
     const [before, after] = [tokensOf(old.slice(i, iEnd), 0), tokensOf(now.slice(j, jEnd), from)];
     const change = ([x, xEnd, y, yEnd]: number[]) => ({

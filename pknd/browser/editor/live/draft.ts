@@ -27,7 +27,9 @@ export class Draft {
     [this.key, this.title, this.text] = [key, title, text.replace(/\r\n?/g, "\n")];
     this.parted = withoutTitle(this.text, title);
     this.source = opened?.text === this.parted.body ? opened : open(this.parted.body);
-    this.line = new Line(this.source.doc, { title, tags: tags.join(", ") }, this.source.formerDoc(), key);
+    // Release 0.15.0 hides the cells beyond a table's head. Its way to the start must not pass for ours.
+    const name = this.source.hasSurplus ? key.slice(key.length / 2) : key;
+    this.line = new Line(this.source.doc, { title, tags: tags.join(", ") }, this.source.formerDoc(), name);
   }
 
   textOf(doc: Node, title = this.line.fields.title): string {

@@ -4,7 +4,8 @@ import type { Node } from "prosemirror-model";
 import { applied, type Batch, encoded, type Fields, MOST_STEPS } from "./batches.ts";
 import { fewSteps, stepsBetween, withoutPassingWords } from "./changes.ts";
 import { Draft, type Start } from "./draft.ts";
-import { carried } from "./line.ts";
+import { carried, type Line } from "./line.ts";
+import { type MergeNow, type Tabs, type Texts, tabsOf, withWriters } from "./table-clashes.ts";
 
 /** A tab's batches behind the number `after`. */
 interface Typing {
@@ -29,9 +30,11 @@ interface Stage {
   before: Node;
   after: Node;
   fields: Fields;
+  /** The number of the draft's batches that `before` has. */
+  count: number;
 }
 
-type Merge = (texts: { mine: string; theirs: string; since: string }) => Promise<string>;
+type Merge = (texts: Texts) => Promise<string>;
 
 export function replayed(earlier: Earlier): Draft {
   const old = new Draft(earlier);
@@ -53,8 +56,17 @@ export async function stagesOf(earlier: Earlier, draft: Draft, merge: Merge): Pr
       (name) => state.fields[name] === last[name] && previous[name] !== last[name],
     );
     const fields = Object.fromEntries(names.map((name) => [name, last[name]]));
-    const [before, after] = await changeOf(old, reached, state.doc, draft, merge);
-    stages.push({ tab: shares[at][0].tab, before, after, fields });
+    const { entries } = draft.line;
+    const count = entries.length;
+    // Another start has the words of people who never were in the draft.
+    const tabs: Tabs = [
+      old.text === draft.text ? tabsOf(entries) : "",
+      tabsOf(shares.slice(0, at + 1).flat()),
+    ];
+    const [before, merged] = await changeOf(old, reached, state.doc, draft, merge);
+    const after =
+      merged === state.doc ? merged : merged.copy(withWriters(merged.content, before.content, tabs));
+    stages.push({ tab: shares[at][0].tab, before, after, fields, count });
     previous = { ...previous, ...fields };
   }
   return stages;
@@ -71,8 +83,15 @@ async function changeOf(old: Draft, reached: Node, wanted: Node, draft: Draft, m
   return [draft.docOf(theirs, title), draft.docOf(await merge(texts), title)];
 }
 
-export function batchesOf(stages: readonly Stage[], confirmed: Node): Pick<Batch, "tab" | "steps">[] {
-  const carriedOver = stages.map(({ before, after }) => carried(before, after, confirmed).doc);
+export function batchesOf(
+  stages: readonly Stage[],
+  { confirmed, entries }: Line,
+  merge: MergeNow,
+): Pick<Batch, "tab" | "steps">[] {
+  const carriedOver = stages.map(({ before, after, count }, at) => {
+    const tabs: Tabs = [tabsOf(entries.slice(count)), tabsOf(stages.slice(0, at + 1))];
+    return carried(before, after, confirmed, tabs, merge).doc;
+  });
   const last = carriedOver[carriedOver.length - 1];
   let doc = confirmed;
   return stages.map(({ tab, fields }, at) => {

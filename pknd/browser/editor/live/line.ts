@@ -15,6 +15,7 @@ import {
 import { type Change, changesOf, stepsBetween } from "./changes.ts";
 import { type Rebased, rebase } from "./rebase.ts";
 import { bytesOf, sizeOf, split } from "./splitting.ts";
+import { type MergeNow, rebaseWithTables, type TableRun, type Tabs } from "./table-clashes.ts";
 
 /** The daemon takes 256 KiB in a batch, and 256 batches or 384 KiB in an offer. Rebasing may add a little. */
 const MOST_BATCH_BYTES = 240_000;
@@ -39,6 +40,8 @@ export interface Update {
 const idOf = ({ tab, seq }: { tab: string; seq: number }) => `${tab}.${seq}`;
 export const stepsIn = (runs: readonly Content[]) =>
   runs.flatMap((run) => run.steps.filter((one) => one !== null));
+const docAfter = (from: Node, runs: readonly Content[]) =>
+  stepsIn(runs).reduce((doc, step) => step.apply(doc).doc as Node, from);
 export const mappingOf = (steps: readonly Step[]) => new Mapping(steps.map((step) => step.getMap()));
 export const updateOf = (steps: Step[]): Update => ({
   steps,
@@ -57,13 +60,10 @@ function read(from: Node, batches: readonly Batch[]): { doc: Node; entries: Entr
 }
 
 /** Carry the difference between two documents over to a third, which also came from the first. */
-export function carried(
-  ancestor: Node,
-  changed: Node,
-  onto: Node,
-): Rebased<{ id: string; steps: (Step | null)[] }> {
-  const own = { id: "own", steps: stepsBetween(ancestor, changed) };
-  return rebase([own], [{ id: "others", steps: stepsBetween(ancestor, onto) }], onto);
+export function carried(ancestor: Node, changed: Node, onto: Node, [theirs, mine]: Tabs, merge?: MergeNow) {
+  const own: TableRun = { id: "own", tab: mine, steps: stepsBetween(ancestor, changed) };
+  const others = { id: "others", tab: theirs, steps: stepsBetween(ancestor, onto) };
+  return rebaseWithTables(ancestor, [own], [others], onto, merge);
 }
 
 export const newName = () =>
@@ -154,46 +154,51 @@ export class Line {
     this.offeredAt = "";
   }
 
-  /** The line is now its first `keep` batches and these. Returns null if `doc` stays as it is. */
-  receive(keep: number, batches: readonly Batch[], head: string): Update | null {
+  /**
+   * The line is now its first `keep` batches and these. Returns null if `doc` stays as it is.
+   * If `merge` throws, nothing has changed.
+   */
+  receive(keep: number, batches: readonly Batch[], head: string, merge?: MergeNow): Update | null {
     const isKnown = (batch?: Batch, entry?: Entry) =>
       batch !== undefined && entry?.id === idOf(batch) && entry.text === batch.steps;
     let known = 0;
     while (isKnown(batches[known], this.entries[keep + known])) known++;
+    const lost = this.entries.slice(keep + known);
+    const pending = [...lost, ...this.pending];
+    const fork = lost.length ? this.docAt(keep + known) : this.confirmed;
+    const { doc, entries } = read(fork, batches.slice(known));
+    let own = 0;
+    while (
+      isKnown(batches[known + own], pending[own]) &&
+      entries[own].steps.length === pending[own].steps.length
+    )
+      own++;
+    const [waiting, over] = [pending.slice(own), entries.slice(own)];
+    const rebased =
+      waiting.length && over.length
+        ? rebaseWithTables(docAfter(fork, entries.slice(0, own)), waiting, over, doc, merge)
+        : null;
+
     if (head !== this.head) this.offeredAt = "";
-    this.head = head;
-    const lost = this.entries.splice(keep + known);
-    if (lost.length) {
-      this.pending.unshift(...lost);
-      this.confirmed = this.docAt(this.entries.length);
-      this.confirmedFields = this.fieldsAt(this.entries.length);
-    }
-    const { doc, entries } = read(this.confirmed, batches.slice(known));
-    this.confirmed = doc;
+    [this.head, this.confirmed, this.pending] = [head, doc, waiting];
+    this.entries.splice(keep + known);
+    if (lost.length) this.confirmedFields = this.fieldsAt(this.entries.length);
     for (const one of entries) {
       this.entries.push(one);
       this.confirmedFields = { ...this.confirmedFields, ...one.fields };
     }
-    let own = 0;
-    while (
-      isKnown(batches[known + own], this.pending[own]) &&
-      entries[own].steps.length === this.pending[own].steps.length
-    )
-      own++;
-    this.pending.splice(0, own);
-    const over = entries.slice(own);
+    if (rebased) return this.take(rebased);
     if (!over.length) return null;
-    if (!this.pending.length) {
-      this.doc = doc;
-      return updateOf(stepsIn(over));
-    }
-    return this.take(rebase(this.pending, over, doc));
+    this.doc = doc;
+    return updateOf(stepsIn(over));
   }
 
   /** Take over a branch that left the line after `keep` batches. The daemon names it again if this tab is busy. */
-  adopt(keep: number, batches: readonly Batch[]): Update | null {
+  adopt(keep: number, batches: readonly Batch[], merge?: MergeNow): Update | null {
     if (this.pending.length) return null;
-    this.take(rebase(read(this.docAt(keep), batches).entries, this.entries.slice(keep), this.confirmed));
+    const fork = this.docAt(keep);
+    const { entries } = read(fork, batches);
+    this.take(rebaseWithTables(fork, entries, this.entries.slice(keep), this.confirmed, merge));
     return updateOf(stepsIn(this.pending));
   }
 
@@ -212,10 +217,7 @@ export class Line {
   }
 
   docAt(count: number): Node {
-    return stepsIn(this.entries.slice(0, count)).reduce(
-      (doc, step) => step.apply(doc).doc as Node,
-      this.base,
-    );
+    return docAfter(this.base, this.entries.slice(0, count));
   }
 
   fieldsAt(count: number): Required<Fields> {

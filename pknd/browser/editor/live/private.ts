@@ -2,7 +2,7 @@
 // The shared document is the shown one without them, so colleagues learn neither their words nor their places.
 
 import { Fragment, type Node, Slice } from "prosemirror-model";
-import { type Mappable, ReplaceStep, Transform } from "prosemirror-transform";
+import { ReplaceStep, Transform } from "prosemirror-transform";
 import { commentSpans, followsAmount } from "../markdown/comments.ts";
 import { schema } from "../markdown/schema.ts";
 import { changesOf, compared, tryStep } from "./changes.ts";
@@ -173,9 +173,9 @@ function placed(shared: Node, piece: Piece, pos: number): Piece {
 export function rejoined(
   shared: Node,
   old: readonly Piece[],
-  mapping: Mappable,
+  map: (pos: number, side: number) => number,
 ): { doc: Node; pieces: Piece[]; spans: Span[]; moved(pos: number, side: number): number } {
-  const found = old.map((one) => placed(shared, one, mapping.map(one.at, -1)));
+  const found = old.map((one) => placed(shared, one, map(one.at, -1)));
   const pieces = found.toSorted((one, other) => one.at - other.at);
   const [before, after] = [rangesOf(old), rangesOf(pieces)];
   const doc = pieces.reduce(
@@ -187,7 +187,7 @@ export function rejoined(
   );
   const moved = (pos: number, side: number) => {
     const within = before.findIndex(([from, to]) => from < pos && pos <= to);
-    if (within < 0) return toShown(pieces, mapping.map(toShared(old, pos), side), -1);
+    if (within < 0) return toShown(pieces, map(toShared(old, pos), side), -1);
     const opening = (found[within].content.size - old[within].content.size) / 2;
     return after[pieces.indexOf(found[within])][0] + opening + pos - before[within][0];
   };

@@ -13,6 +13,9 @@ export interface Run {
   isRereading?: boolean;
 }
 
+/** Make the step that takes another's place, for the document that the rebase has reached. */
+export type Replacement = (tr: Transform) => Step | null;
+
 export interface Rebased<T> {
   /** The runs that `over` lacks, with their new steps. */
   runs: T[];
@@ -76,7 +79,12 @@ function isTouched(step: Step, mapping: Mapping): boolean {
 }
 
 /** Move `old` behind `over`. Both began at one document, and `over` led to `doc`. A run in both counts once. */
-export function rebase<T extends Run>(old: readonly T[], over: readonly Run[], doc: Node): Rebased<T> {
+export function rebase<T extends Run>(
+  old: readonly T[],
+  over: readonly Run[],
+  doc: Node,
+  replacements?: ReadonlyMap<Step, Replacement>,
+): Rebased<T> {
   const mapping = new Mapping();
   const undone = new Map<string, number[]>();
   for (const { id, steps } of old.toReversed()) {
@@ -104,6 +112,13 @@ export function rebase<T extends Run>(old: readonly T[], over: readonly Run[], d
 
   const tr = new Transform(doc);
   const redo = (step: Step, slot: number, run: Run): Step | null => {
+    const replacement = replacements?.get(step)?.(tr);
+    if (replacement) {
+      tr.step(replacement);
+      changes = withStep(changes, replacement.getMap());
+      append(replacement.getMap());
+    }
+    if (replacement !== undefined) return replacement;
     if (run.isRereading && isTouched(step, mapping.slice(slot + 1))) return null;
     for (const form of formsOf(step, mapping.slice(slot + 1), tr.doc, changes)) {
       if (!tryStep(tr, form)) continue;

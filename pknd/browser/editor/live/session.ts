@@ -1,6 +1,7 @@
 // One tab's part in writing together: the daemon's events, the editor, and the ways into a running draft.
 
 import type { Node } from "prosemirror-model";
+import { isInTable } from "prosemirror-tables";
 import type { Editor } from "../editor.ts";
 import { Masks } from "../markdown/comments.ts";
 import type { Batch, Fields } from "./batches.ts";
@@ -9,6 +10,7 @@ import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
 import { Draft, type Start } from "./draft.ts";
 import { batchesOf, type Earlier, replayed, stagesOf } from "./earlier.ts";
 import { newName, type Update, updateOf } from "./line.ts";
+import type { MergeNow, Texts } from "./table-clashes.ts";
 
 const POINT_MS = 100;
 /** A cursor that rests is sent again, so that colleagues need not follow it through ever more batches. */
@@ -34,7 +36,7 @@ export type LiveEvent =
   | { type: "loose"; keep: number; batches: Batch[] }
   | {
       type: "people";
-      people: { name: string; hue: string; own: boolean }[];
+      people: { id: string; name: string; hue: string; own: boolean }[];
       cursors: Cursor[];
       behind: boolean;
       peers: boolean;
@@ -72,6 +74,13 @@ export interface Desk {
   shared(text: string): Promise<string>;
 }
 
+/** An act cannot go on before the daemon has merged these texts of a table. */
+class Unmerged extends Error {
+  constructor(readonly texts: Texts) {
+    super("a table waits for its merge");
+  }
+}
+
 const marksIn = (text: string) => text.split(/%%|<!--/).length - 1;
 
 export class Session {
@@ -83,7 +92,10 @@ export class Session {
   typists: Typist[] = [];
   hasPeers = false;
   private readonly authors = new Map<string, string | undefined>();
+  /** What each author's wording of a conflict is called. */
+  private readonly owners = new Map<string | undefined, string>();
   private isAlone = true;
+  private awaitedMerges = 0;
   private cursors: Cursor[] = [];
   private readonly held: (() => void)[] = [];
   private pointing = { timer: 0, due: Infinity, sent: "" };
@@ -101,6 +113,8 @@ export class Session {
     this.opened = { doc, shared: editor.binding.shared(doc) };
     editor.binding.onTyped = (error) => (error ? desk.failed(error) : this.whenComposed(() => this.offer()));
     editor.onSelected = (isTakenAlong) => this.point(isTakenAlong ? REST_MS : POINT_MS);
+    editor.ownerOf = (tab) =>
+      tab === this.draft?.line.tab ? "Yours" : this.owners.get(this.authors.get(tab));
   }
 
   get isBound(): boolean {
@@ -174,14 +188,50 @@ export class Session {
 
   /** A colleague's change would end an input method's composition, and leave its half-made letters. */
   whenComposed(act: () => void): void {
-    const release = () => {
-      if (this.editor.view.composing) setTimeout(release, COMPOSING_MS);
-      else for (const one of this.held.splice(0)) one();
-    };
-    if (this.held.push(act) === 1) release();
+    if (this.held.push(act) === 1) this.release();
+  }
+
+  private release(): void {
+    while (this.held.length && !this.awaitedMerges) {
+      if (this.editor.view.composing) {
+        setTimeout(() => this.release(), COMPOSING_MS);
+        return;
+      }
+      this.held.shift()?.();
+    }
+  }
+
+  /** Do an act that may need a table merged. Until the daemon has answered, events wait, and the writer types on. */
+  private withMerges(act: (merge: MergeNow) => void, merges = new Map<string, string>()): void {
+    try {
+      act((texts) => {
+        const merged = texts.since === texts.theirs ? texts.mine : merges.get(JSON.stringify(texts));
+        if (merged === undefined) throw new Unmerged(texts);
+        return merged;
+      });
+    } catch (error) {
+      if (!(error instanceof Unmerged)) throw error;
+      this.awaitedMerges++;
+      const retry = (text: string) => this.withMerges(act, merges.set(JSON.stringify(error.texts), text));
+      this.desk
+        .merge(error.texts)
+        .then(async (text) => {
+          while (this.editor.view.composing) await new Promise((done) => setTimeout(done, COMPOSING_MS));
+          if (this.draft) retry(text);
+        })
+        .catch((failure) => this.draft && this.desk.failed(failure))
+        .finally(() => {
+          this.awaitedMerges--;
+          this.release();
+        });
+    }
   }
 
   take(event: LiveEvent): void {
+    this.withMerges((merge) => this.takeNow(event, merge));
+  }
+
+  private takeNow(event: LiveEvent, merge: MergeNow): void {
     // The browser reports a click or an arrow key's move a moment later. A redraw before that would undo it.
     document.dispatchEvent(new Event("selectionchange"));
     if (event.type === "draft") {
@@ -193,6 +243,7 @@ export class Session {
       this.versions = event.versions.join(" ");
     } else if (event.type === "people") {
       [this.cursors, this.typists, this.hasPeers] = [event.cursors, event.typists, event.peers];
+      for (const { id, name, own } of event.people) this.owners.set(id, own ? "Yours" : `${name}’s`);
       const wasAlone = this.isAlone;
       this.isAlone = event.people.length < 2;
       if (wasAlone) this.point(POINT_MS);
@@ -203,7 +254,9 @@ export class Session {
       const { keep, batches } = event;
       for (const { tab, by } of batches) this.authors.set(tab, by);
       const update =
-        event.type === "loose" ? line.adopt(keep, batches) : line.receive(keep, batches, event.head);
+        event.type === "loose"
+          ? line.adopt(keep, batches, merge)
+          : line.receive(keep, batches, event.head, merge);
       if (this.former) {
         if (this.handover.tabs.every((tab) => line.entries.some((one) => one.tab === tab))) this.follow();
       } else if (isFirst) this.desk.ready();
@@ -262,13 +315,14 @@ export class Session {
     if (!draft) return;
     const stages = await stagesOf(earlier, draft, (texts) => this.desk.merge(texts));
     let offered = "";
-    const offer = () => {
-      const { head, confirmed, isBeforeStart } = draft.line;
-      if (draft !== this.draft || offered === head || isBeforeStart) return;
-      offered = head;
-      const { key, known } = earlier;
-      this.desk.send({ type: "join", key, known, head, batches: batchesOf(stages, confirmed) });
-    };
+    const offer = () =>
+      this.withMerges((merge) => {
+        const { head, isBeforeStart } = draft.line;
+        if (draft !== this.draft || offered === head || isBeforeStart) return;
+        const { key, known } = earlier;
+        this.desk.send({ type: "join", key, known, head, batches: batchesOf(stages, draft.line, merge) });
+        offered = head;
+      });
     draft.line.needsStart = true;
     this.offer();
     offer();
@@ -308,8 +362,8 @@ export class Session {
     }, within);
   }
 
-  private bind(ancestor: Node | null): void {
-    if (this.draft) this.editor.binding.bind(this.editor.view, this.draft.line, ancestor);
+  private bind(ancestor: Node | null, merge?: MergeNow): void {
+    if (this.draft) this.editor.binding.bind(this.editor.view, this.draft.line, ancestor, merge);
     this.offer();
     this.draw();
     this.point(POINT_MS);
@@ -331,10 +385,13 @@ export class Session {
   private follow(): void {
     const { line } = this.former as Draft;
     clearTimeout(this.handover.timer);
-    this.former = null;
-    this.bind(line.entries.length ? line.confirmed : line.start);
-    this.set(Object.assign({}, ...line.pending.map((one) => one.fields)));
-    if (this.draft) this.respell(this.draft);
+    this.withMerges((merge) => {
+      this.bind(line.entries.length ? line.confirmed : line.start, merge);
+      this.former = null;
+      this.set(Object.assign({}, ...line.pending.map((one) => one.fields)));
+      if (this.draft) this.respell(this.draft);
+      this.desk.changed();
+    });
   }
 
   /** Untouched parts must be saved as the draft's start spells them, not as the text that this tab opened. */
@@ -353,7 +410,9 @@ export class Session {
     if (!update || !this.isBound) return;
     this.editor.binding.show(this.editor.view, update);
     this.draw();
-    this.point(REST_MS);
+    // Colleagues cannot follow a cursor through the move of a row or column.
+    const mayHaveMoved = isInTable(this.editor.view.state) && update.changes.some(({ removed }) => removed);
+    this.point(mayHaveMoved ? POINT_MS : REST_MS);
   }
 
   private offer(): void {

@@ -74,7 +74,12 @@ const conflict: Extent = (state, text, line, end) => {
   do depth += Number(textAt(state, at) === BEGIN) - Number(textAt(state, at) === END);
   while (++at < end && depth > 0);
   if (depth) return line + 1;
-  while (at < end && textAt(state, at).includes("|") && textAt(state, at - 2).includes("|")) at++;
+  const isRow = (number: number) => number < end && textAt(state, number).includes("|");
+  if (state.env.isFormer) return isRow(at) && isRow(at - 2) ? at + 1 : at;
+  if (!isRow(line + 1) && !isRow(at - 2)) return at;
+  // The table goes on, perhaps with further conflicts.
+  for (; at < end && (depth || isRow(at) || textAt(state, at) === BEGIN); at++)
+    depth += Number(textAt(state, at) === BEGIN) - Number(textAt(state, at) === END);
   return at;
 };
 

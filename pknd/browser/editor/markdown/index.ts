@@ -43,11 +43,15 @@ export class Source {
     this.pairing = new Pairing(this.reading.root);
   }
 
+  get hasSurplus(): boolean {
+    return this.reading.hasSurplus;
+  }
+
   /** Return the document that release 0.4.0 made of the text. */
   formerDoc(): Node {
     const mayDiffer =
       /<|%%|(?::\/\/|www\.)\S{0,2000}[_*$\\&~=`[^{]/.test(this.text) || EAST_ASIAN.test(this.text);
-    const former = mayDiffer ? read(this.text, { isFormer: true }).root.node : this.doc;
+    const former = mayDiffer || this.hasSurplus ? read(this.text, { isFormer: true }).root.node : this.doc;
     return former.eq(this.doc) ? this.doc : former;
   }
 

@@ -21,6 +21,17 @@ export interface Reading extends Context {
   /** The lines as written, with stand-ins for comments, and the end of each. */
   lines: string[];
   ends: string[];
+  /** A table has got further columns, for the cells beyond its head. */
+  hasSurplus: boolean;
+}
+
+const ONLY_COMMENTS = /^(?:\u2e00\d+\u2e01\s*)*$/;
+
+/** Split a row's source into its cells with their padding, and the bars at its ends. */
+export function splitRow(line: string): { head: string; cells: string[]; tail: string } {
+  const head = /^\s*\|?/.exec(line)?.[0] ?? "";
+  const tail = /(?<!\\)\|\s*$/.exec(line.slice(head.length))?.[0] ?? "";
+  return { head, cells: line.slice(head.length, line.length - tail.length).split(/(?<!\\)\|/), tail };
 }
 
 /** Replace the tabs in a line's margin. A list may need half of one. */
@@ -29,6 +40,7 @@ export const expanded = (line: string) =>
 
 class Builder {
   private at = 0;
+  hasSurplus = false;
 
   constructor(
     private readonly tokens: Token[],
@@ -165,8 +177,26 @@ class Builder {
     return schema.nodes.callout.create({ kind: head[1], fold: head[2] }, this.blocks(origin));
   }
 
+  /** List each row's cells beyond the head, which the parser drops. All rows get as many. */
+  private surplusOf(table: Origin): string[][] {
+    if (this.context.isFormer) return [];
+    const lines = table.lines().map(({ text }) => text);
+    const [, rule, ...body] = lines.map((line) => splitRow(line).cells.map((cell) => cell.trim()));
+    const width = rule.filter(Boolean).length;
+    // Colleagues lack the hidden comments, and must see the same columns.
+    const countOf = (cells: string[]) => cells.findLastIndex((cell) => !ONLY_COMMENTS.test(cell)) + 1;
+    const length = body.reduce((most, cells) => Math.max(most, countOf(cells)), 0) - width;
+    // One long row must not multiply the cells of all others.
+    if (length <= 0 || length * body.length > lines.join().length) return [];
+    this.hasSurplus = true;
+    return [[], ...body].map((cells) =>
+      Array.from({ length }, (_, at) => cells[width + at]?.replaceAll("\\|", "|") ?? ""),
+    );
+  }
+
   private table(origin: Origin): Node {
     let cells: Node[] = [];
+    const surplus = this.surplusOf(origin);
     for (let token = this.tokens[this.at++]; token.type !== "table_close"; token = this.tokens[this.at++]) {
       if (token.type === "th_open" || token.type === "td_open") {
         const align = `${token.attrGet("style") ?? ""}`.split(":")[1] ?? null;
@@ -175,6 +205,9 @@ class Builder {
       } else if (token.type === "tr_close") {
         const count = origin.children.length;
         const line = origin.from + count + Number(count > 0);
+        const type = count ? schema.nodes.table_cell : schema.nodes.table_header;
+        for (const text of surplus[count] ?? [])
+          cells.push(type.create(null, schema.nodes.paragraph.create(null, readInline(text, this.context))));
         const row = new Origin("row", line, line + 1, origin);
         row.node = schema.nodes.table_row.create(null, cells);
         origin.children.push(row);
@@ -214,5 +247,5 @@ export function read(text: string, known: Partial<Context> = {}): Reading {
     root.children.push(whole);
     root.node = schema.nodes.doc.create(null, whole.node);
   } else root.node = schema.nodes.doc.create(null, builder.blocks(root));
-  return { ...context, root, head, lines, ends };
+  return { ...context, root, head, lines, ends, hasSurplus: builder.hasSurplus };
 }

@@ -196,7 +196,8 @@ const nodes: Record<string, NodeSpec> = {
   },
   raw_block: {
     ...source,
-    attrs: { kind: oneOf("other", ...RAW_KINDS) },
+    // A conflict from a shared draft has the tabs that wrote each wording, as in "a,b c".
+    attrs: { kind: oneOf("other", ...RAW_KINDS), tabs: { default: "", validate: "string" } },
     parseDOM: RAW_KINDS.map((kind) => ({
       tag: `pre[data-raw="${kind}"]`,
       priority: 60,

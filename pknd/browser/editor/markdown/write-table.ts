@@ -5,24 +5,14 @@ import { inlineForm } from "./check.ts";
 import { matchTexts } from "./diff.ts";
 import { escapeLineStart } from "./escapes.ts";
 import type { Line, Origin } from "./origin.ts";
+import { splitRow } from "./read.ts";
 import { schema } from "./schema.ts";
 import { type Writing, writePhrase } from "./write-leaves.ts";
 
-/** A row's source: its cells with their padding, and the bars at its ends. */
-interface Row {
-  head: string;
-  cells: string[];
-  tail: string;
-}
+type Row = ReturnType<typeof splitRow>;
 
 const FRESH: Row = { head: "|", cells: [], tail: "|" };
 const RULES: Record<string, string> = { left: ":--", center: ":-:", right: "--:" };
-
-function split(line: string): Row {
-  const head = /^\s*\|?/.exec(line)?.[0] ?? "";
-  const tail = /(?<!\\)\|\s*$/.exec(line.slice(head.length))?.[0] ?? "";
-  return { head, cells: line.slice(head.length, line.length - tail.length).split(/(?<!\\)\|/), tail };
-}
 
 function joined({ head, tail }: Row, cells: string[]): string {
   const [first, last] = [cells[0].trim(), cells[cells.length - 1].trim()];
@@ -44,6 +34,10 @@ function padded(words: string, like: string | undefined, isAligned: boolean): st
   return isAligned ? cell.padEnd(like.length) : cell || " ";
 }
 
+/** List the cells of a row that the editor does not show: hidden comments beyond the head, or far too many. */
+const hiddenOf = (row?: Origin) =>
+  row ? splitRow(row.lines()[0].text).cells.slice(row.node.childCount) : [];
+
 const formsOf = (row: Node) => row.children.map((cell) => inlineForm(...cell.children));
 
 /** `rows` are the origins of the table's rows. `isKept` tells whether source still means what it did. */
@@ -56,11 +50,10 @@ export function writeTable(
 ): Line[] {
   const width = Math.max(1, ...table.children.map((row) => row.childCount));
   const [oldHeader, oldRule] = origin?.lines() ?? [];
-  const rule = oldRule ? split(oldRule.text) : FRESH;
+  const rule = oldRule ? splitRow(oldRule.text) : FRESH;
   const widths = ({ cells }: Row) => cells.map((cell) => cell.length).join();
-  const isAligned = oldHeader !== undefined && widths(split(oldHeader.text)) === widths(rule);
+  const isAligned = oldHeader !== undefined && widths(splitRow(oldHeader.text)) === widths(rule);
   const oldColumns = origin?.node.child(0);
-  const sameWidth = oldColumns?.childCount === width;
   const columnsOf = (row: Node, old?: Node) =>
     old?.childCount === width || !old
       ? Array.from({ length: width }, (_, at) => at)
@@ -70,7 +63,7 @@ export function writeTable(
   const lines = table.children.map((row, index): Line => {
     const from = rows[index];
     const [line] = from?.lines() ?? [];
-    const like = line ? split(line.text) : oldHeader ? split(oldHeader.text) : FRESH;
+    const like = line ? splitRow(line.text) : oldHeader ? splitRow(oldHeader.text) : FRESH;
     const fits = index > 0 || (like.cells.length === width && line?.text.includes("|"));
     if (line && fits && from?.node.content.eq(row.content) && isKept(line.text)) return line;
     const found = from?.parent === origin ? columns : columnsOf(row, from?.node);
@@ -90,8 +83,7 @@ export function writeTable(
         isAligned,
       );
     });
-    // The editor does not show cells beyond the header's. They stay all the same.
-    const surplus = line && sameWidth && index ? like.cells.slice(width) : [];
+    const surplus = hiddenOf(from);
     return { text: joined(like, [...cells, ...surplus]), from: from?.from };
   });
 
