@@ -9,11 +9,12 @@ from operator import attrgetter
 from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
-from pkn_protocol.records.paths import UNFIT, typed_path
+from pkn_protocol.records.paths import UNFIT, path_problem, typed_path
 from pknd.formats.capture.exports.formats import detect_export_format
 from pknd.formats.media.pages.converter import page_name
 from pknd.importing.structure.folder_planning import forget_import_root
 from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.typed_folders import find_folder, shown_tree
 from pknd.items.publishing.uploads import UPLOAD_ID_BYTES, UPLOAD_PREFIX
 from pknd.items.sources.circle_items import find_ended_files, match_files
 from pknd.items.sources.converted_files import may_convert
@@ -66,6 +67,13 @@ class UploadFolders:
         subfolder = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
         if subfolder.split("/")[-1] == target.split("/")[-1]:
             subfolder = target
+        elif not path_problem(subfolder):
+            team = circle and find_audience(self._publisher.people, circle)
+            subfolder = await self._env.store.read(
+                lambda db: find_folder(
+                    shown_tree(db, self._publisher.people, team, self._env.now()), subfolder
+                )
+            )
         texts = await asyncio.to_thread(_list_page_files, folder)
 
         def count_matches(db: sqlite3.Connection, audience: str, destination: str) -> int:

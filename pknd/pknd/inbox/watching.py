@@ -8,13 +8,13 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import MAX_WATCHED, Watched, WatchedRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import cid_text, did_key, parse_cid, parse_did_key
+from pkn_protocol.records.ids import AuthorId, cid_text, did_key, parse_cid, parse_did_key
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.inbox.watched_changes import folder_targets, has_items, page_targets
 from pknd.items.editing.moves import no_such_folder_error
-from pknd.items.publishing.typed_folders import checked_folder
+from pknd.items.publishing.typed_folders import find_folder, shown_tree
 from pknd.items.references import find_item
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.references import find_person
@@ -205,19 +205,23 @@ def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRe
         return WatchTarget(find_item(db, item).record.item_id)
     if item is not None or (circle is not None and author is not None) or request == WatchedRequest():
         raise DomainError(ErrorCode.BAD_REQUEST, "name a page, or a folder of one team or person")
-    path = checked_folder(folder or TOP)
+
+    def target_in(team: str | None, owner: AuthorId = view.me) -> WatchTarget:
+        path = find_folder(shown_tree(db, view, team, owner=owner), folder or TOP)
+        return WatchTarget(None, team or did_key(owner), path)
+
     if circle is not None:
-        return WatchTarget(None, find_circle(view, circle).id, path)
+        return target_in(find_circle(view, circle).id)
     if author is not None:
-        return WatchTarget(None, did_key(find_person(db, view, author)), path)
-    candidates = [WatchTarget(None, circle_id, path) for circle_id in view.circles]
+        return target_in(None, find_person(db, view, author))
+    candidates = [target_in(circle_id) for circle_id in view.circles]
     candidates = [
         target for target in candidates if is_watched(db, target) or has_items(db, target, also_trashed=True)
     ]
     if len(candidates) > 1:
         names = " or ".join(sorted(audience_label(view, target.tree) for target in candidates))
         raise DomainError(ErrorCode.AMBIGUOUS, f"{len(candidates)} teams have this folder", f"name {names}")
-    return candidates[0] if candidates else WatchTarget(None, did_key(view.me), path)
+    return candidates[0] if candidates else target_in(None)
 
 
 def _find_watch_rows(db: sqlite3.Connection, target: WatchTarget) -> list[WatchedRow]:

@@ -85,7 +85,7 @@ from pknd.items.publishing.preconditions import retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.trashed_parts import parts_to_restore
-from pknd.items.publishing.typed_folders import checked_folder, checked_optional_folder
+from pknd.items.publishing.typed_folders import checked_optional_folder
 from pknd.items.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.reading.bookmarks import BookmarkList
@@ -492,9 +492,10 @@ class Items:
             state = state_of(db, target.record.item_id)
             if isinstance(target.record.body, Comment):
                 return target, request, state
-            if request.folder is not None:
-                self._publisher.check_folder(db, state.audience, checked_folder(request.folder))
             final_request = request if suggestion else self.mentions.replace_petnames(db, request, target)
+            if request.folder is not None:
+                folder = self._publisher.find_destination(db, state.audience, request.folder, state.owner)
+                final_request = replace(final_request, folder=folder)
             if final_request.suggest or editing_mode(db, state, view) == THROUGH_AUTHOR:
                 return target, final_request, state
             is_head = target.record.id in (*state.heads, *state.readable_versions)
@@ -516,7 +517,7 @@ class Items:
                 return (
                     target,
                     final_request,
-                    [draft_placement(db, state, Placement(path=checked_folder(final_request.folder)))],
+                    [draft_placement(db, state, Placement(path=final_request.folder))],
                 )
             return (
                 target,

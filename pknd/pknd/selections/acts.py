@@ -1,6 +1,7 @@
 """The things that can be done to a selection: a change of folder, of tags or of readers, or a restore."""
 
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from dataclasses import replace
@@ -68,28 +69,49 @@ class Act(ABC):
 
 
 class FolderAct(Act):
-    def __init__(self, store: Store, items: ItemServices, folder: str) -> None:
+    """A move to a typed folder, which each tree may spell in its own way.
+
+    If the items get the readers `audience` too, only that audience's tree counts.
+    """
+
+    def __init__(self, store: Store, items: ItemServices, folder: str, audience: str | None = None) -> None:
         super().__init__()
         self._store = store
         self._publisher = items.publisher
-        self._folder = checked_folder(folder)
+        self._typed = checked_folder(folder)
+        self._audience = audience
+        self._paths: dict[str | None, str] = {}
+
+    def _tree_of(self, state: ItemState) -> str | None:
+        return self._audience or state.circle
+
+    async def _find_path(self, tree: str | None) -> str:
+        if tree not in self._paths:
+            find = partial(self._publisher.find_destination, audience=tree, typed=self._typed)
+            self._paths[tree] = await self._store.read(find)
+        return self._paths[tree]
 
     async def plan(self, state: ItemState) -> bool:
-        if state.path == self._folder:
+        if state.path == await self._find_path(self._tree_of(state)):
             return False
         if reason := reason_not_movable(state, self._publisher.people):
             raise DomainError(ErrorCode.NOT_YOURS, reason)
-        await self._store.read(
-            partial(self._publisher.check_folder, audience=state.circle, path=self._folder)
-        )
         return True
 
     async def describe(self, states: Sequence[ItemState]) -> SelectionChanged:
-        place = f'the folder "{self._folder[1:]}"' if self._folder[1:] else "the top"
-        return SelectionChanged((f"{count(len(states), 'item')} will move to {place}",))
+        places = Counter[str]()
+        for tree, item_count in Counter(map(self._tree_of, states)).items():
+            path = await self._find_path(tree)
+            is_new = await self._store.read(partial(self._publisher.is_new_folder, audience=tree, path=path))
+            noun = "the new folder" if is_new else "the folder"
+            places[f'{noun} "{path[1:]}"' if path[1:] else "the top"] += item_count
+        return SelectionChanged(
+            tuple(f"{count(item_count, 'item')} will move to {place}" for place, item_count in places.items())
+        )
 
     def apply(self, states: Sequence[ItemState]) -> AsyncGenerator[Progress | UnmovedItem]:
-        return move_to_folders(self._store, self._publisher, {state.item: self._folder for state in states})
+        paths = {state.item: self._paths[self._tree_of(state)] for state in states}
+        return move_to_folders(self._store, self._publisher, paths)
 
 
 class RestoreAct(Act):
@@ -211,7 +233,9 @@ class ReadersAct(Act):
         )
         check_writer(items.publisher.people, self._request.audience)
         # For the items that have these readers already.
-        self._folder_act = FolderAct(store, items, request.folder) if request.folder else None
+        self._folder_act = (
+            FolderAct(store, items, request.folder, self._request.audience) if request.folder else None
+        )
         self._widening = Widening()
         self._plans: dict[Cid, AudienceChangePlan] = {}
 

@@ -3,6 +3,7 @@
 import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.filters import Filters
@@ -37,7 +38,9 @@ def find_trashed(
         item_filter = ItemFilter(folder=checked_folder(request.folder))
         if request.circle is not None:
             item_filter = replace(item_filter, audience=find_circle(people, request.circle).id)
-        items += select_trashed(db, people, item_filter, only_own=request.circle is None)
+        select = partial(select_trashed, db, people, only_own=request.circle is None)
+        # The tree no longer has this folder, so the filter finds its other spellings.
+        items += select(item_filter) or select(replace(item_filter, folder_titles=()))
     # A mark or rule has taken these from their readers, and only a name or her yes to the file undoes that.
     selected = [state for item in items if not (state := state_of(db, item)).trash.is_barred]
     # The items of deleted files did not go in with those that she has trashed.

@@ -13,10 +13,12 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.importing.structure.folder_planning import get_import_root
-from pknd.items.publishing.typed_folders import checked_folder
+from pknd.items.publishing.typed_folders import find_folder
 from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.records.folders.trees import TreeReader
 from pknd.storage.store.records.items.places import folder_key
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.sources.canonical_paths import canonical_path, is_export_entry
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.gone_files import gone_below
@@ -60,7 +62,7 @@ def find_contents(
     """List a folder of the tree, or else the imported folder at `path`. Blocking."""
     is_tree_path = folder is not None and (folder == TOP or path is None or not folder.startswith((".", "/")))
     if folder is not None and is_tree_path:
-        tree_path = checked_folder(folder)
+        tree_path = find_folder(TreeReader(db, ItemFilter(), me), folder, by_title=False)
         if items := _list_items(db, me, _items_in_tree(db, me, tree_path)):
             depth = len(_split(tree_path))
             return FolderContents(items, depth, _find_disk_folders(db, items, tree_path))

@@ -654,6 +654,10 @@ class WebContext:
         request[WARNINGS] = warnings
         return redirect_to(address)
 
+    def redirect_as_saved(self, request: web.Request, address: str) -> web.Response:
+        """Redirect to a form's own view, which would otherwise look as if nothing had happened."""
+        return self.redirect_with_warnings(request, address, ["your changes are saved"])
+
     def return_form(self, request: web.Request, address: str, form_error: FormError) -> web.Response:
         """Redirect to the view that a form came from, which then shows the refused form once."""
         self.keep_form_error(request, address, form_error)

@@ -29,7 +29,7 @@ from pkn_protocol.values import dataclass
 from pknd.formats.capture.files.reading import format_path
 from pknd.importing.scan import ImportScan
 from pknd.importing.structure.folder_places import LocalFile, TreePlaces, named_place, strip_folders
-from pknd.items.publishing.typed_folders import checked_optional_folder
+from pknd.items.publishing.typed_folders import find_folder, shown_tree
 from pknd.items.sources.planning import FilePlan
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -141,7 +141,8 @@ class FolderPlanner:
         self._request = request
         self._people = people
         self._now = now
-        self._requested_folder = checked_optional_folder(request.folder)
+        tree = shown_tree(db, people, scan.requested_audience or scan.default_audience, now)
+        self._requested_folder = None if request.folder is None else find_folder(tree, request.folder)
         self._exports = {export.output.folder: export for export in scan.converted.exports}
         self._requested_folders = {path for path in map(Path, request.paths) if path.is_dir()}
         self._requested_roots = self._requested_folders | {export.file for export in self._exports.values()}

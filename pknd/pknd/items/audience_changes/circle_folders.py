@@ -13,7 +13,7 @@ from pkn_protocol.records.places import Placement
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.items.audience_changes.earlier_copies import EarlierCopy, find_copies
-from pknd.items.publishing.typed_folders import checked_folder
+from pknd.items.publishing.typed_folders import checked_folder, find_folder, shown_tree
 from pknd.social.circles.membership import find_managed_circle
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import PeopleView
@@ -55,7 +55,7 @@ def plan_folder_move(
         raise DomainError(
             ErrorCode.BAD_REQUEST, "everything in a folder keeps its kind", "leave the kind out"
         )
-    path = checked_folder(typed_path)
+    path = find_folder(shown_tree(db, view, source), typed_path, by_title=False)
     # The names of its parent folders belong to the old circle, so they are not copied.
     new_path = TOP + split_path(path)[1] if request.folder is None else checked_folder(request.folder)
     folder = FolderMove(source, target, path, new_path, (), {})

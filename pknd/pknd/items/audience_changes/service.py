@@ -15,6 +15,7 @@ from pkn_protocol.control.readers import ReadersChanged, ReadersRequest, Restore
 from pkn_protocol.control.steps import NextStep, Step, joined
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
@@ -75,7 +76,7 @@ from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.versions.own_tags import with_earlier_tags
 from pknd.items.versions.shown_text import fetch_for_display
 from pknd.items.versions.successors import find_replaced_ids, warn_of_concurrent_versions
-from pknd.social.trust.audiences import check_widening, describe_audience, widens_audience
+from pknd.social.trust.audiences import check_widening, describe_audience, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.audience_changes import current_item_id
@@ -206,6 +207,10 @@ class AudienceChanger:
             await asyncio.to_thread(self._check_contents, plan, parsed)
         lines = await store.read(lambda db: tuple(describe_item_change(db, plan, people, now)))
         lines += await self._describe_asides([plan])
+        path = plan.path or TOP
+        is_new = await store.read(partial(self._publisher.is_new_folder, audience=plan.audience, path=path))
+        if request.folder and is_new:
+            lines += (f'the folder "{path[1:]}" is new',)
         reply = await store.read(lambda db: summarise_change(db, self._env, [plan], people, lines))
         if request.dry_run:
             current_consent().take_warnings()  # Nothing is shared yet.
@@ -219,7 +224,9 @@ class AudienceChanger:
         store = self._env.store
         people = self._publisher.people
         now = self._env.now()
-        folder = await store.read(lambda db: plan_folder_move(db, path, request, people))
+        folder = await store.read(
+            lambda db: plan_folder_move(db, path, self._with_found_folder(db, request), people)
+        )
         plans = []
         moved_items = []
         unmoved = []
@@ -274,6 +281,12 @@ class AudienceChanger:
                     moved_items.append(await retry_on_conflict(partial(move, item.id, set())))
         return replace(reply, plan=lines, moved=tuple(moved_items), left=tuple(unmoved))
 
+    def _with_found_folder(self, db: sqlite3.Connection, request: ReadersRequest) -> ReadersRequest:
+        if not request.folder:
+            return request
+        audience = find_audience(self._publisher.people, request.audience)
+        return replace(request, folder=self._publisher.find_destination(db, audience, request.folder))
+
     async def _describe_asides(self, plans: Sequence[AudienceChangePlan]) -> tuple[str, ...]:
         versions = [
             replaced.version
@@ -321,6 +334,7 @@ class AudienceChanger:
             same_heads(state)(db)
             # A mail's kind is chosen when it is converted.
             usual_request = replace(request, kind=None) if is_stored_mail(db, store.files, head) else request
+            usual_request = self._with_found_folder(db, usual_request)
             plan = plan_audience_change(db, store.files, head, text, usual_request, people, folder)
             # A restored item and an updated copy stay in the folder that they had.
             if plan.path is not None and plan.base is None and not from_trash:

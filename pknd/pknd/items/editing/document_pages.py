@@ -48,7 +48,6 @@ from pknd.items.publishing.preconditions import same_heads
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.stated_circles import with_stated_audience
-from pknd.items.publishing.typed_folders import checked_optional_folder
 from pknd.items.publishing.uploads import safe_file_name
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.references import find_item, find_with_state
@@ -172,8 +171,10 @@ class DocumentConverter:
                 marked=publication_plan.marked,
             )
         planned = publication_plan.draft
-        if (folder := checked_optional_folder(request.folder)) is not None:
-            await store.read(partial(publisher.check_folder, audience=planned.audience, path=folder))
+        if (folder := request.folder) is not None:
+            folder = await store.read(
+                partial(publisher.find_destination, audience=planned.audience, typed=folder)
+            )
         draft = with_source_hash(planned.with_fields(path=folder or planned.fields.path))
         # A document may be anybody's, also as a page.
         draft = replace(draft, read_from=Path(request.path), other_writers=OtherWriters(has_unknown=True))

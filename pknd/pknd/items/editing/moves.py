@@ -20,7 +20,13 @@ from pknd.base.errors import DomainError
 from pknd.items.editing.filing import FolderChanges, reason_not_movable
 from pknd.items.editing.ranks import EntryKey, compute_ranks
 from pknd.items.publishing.section_names import check_new_folder
-from pknd.items.publishing.typed_folders import checked_folder, checked_optional_folder
+from pknd.items.publishing.typed_folders import (
+    checked_folder,
+    checked_optional_folder,
+    find_folder,
+    is_new_folder,
+    shown_tree,
+)
 from pknd.items.references import find_item
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.view import PeopleView
@@ -65,7 +71,7 @@ def plan_move(db: sqlite3.Connection, view: PeopleView, request: MoveRequest, no
     if request.item is not None:
         planner.move_item(state_of(db, find_item(db, request.item).record.item_id))
     else:
-        planner.move_folder(checked_folder(request.folder or TOP))
+        planner.move_folder(request.folder or TOP)
     return planner.move
 
 
@@ -105,18 +111,28 @@ class _MovePlanner:
         self._neighbour_folder: str | None = None
         if (neighbour_ref := request.before if request.after is None else request.after) is not None:
             if neighbour_ref.endswith("/"):
-                self._neighbour_entry_key = path = checked_folder(neighbour_ref)
-                self._neighbour_folder = split_path(path)[0]
+                self._neighbour_entry_key = neighbour_ref
             else:
                 self._neighbour_entry_key = item = find_item(db, neighbour_ref).record.item_id
                 self._neighbour_folder = state_of(db, item).path or TOP
         self._is_position_requested = request.first or neighbour_ref is not None
         self.move = Move()
 
+    def _find_typed_folders(self, tree: TreeReader) -> None:
+        if self._destination is not None:
+            self._destination = find_folder(tree, self._destination)
+        if isinstance(self._neighbour_entry_key, str):
+            self._neighbour_entry_key = find_folder(tree, self._neighbour_entry_key)
+            self._neighbour_folder = split_path(self._neighbour_entry_key)[0]
+
     def move_item(self, state: ItemState) -> None:
         move = self.move
         old_folder = state.path or TOP
+        tree = shown_tree(self._db, self._view, state.audience, self._now, state.owner)
+        self._find_typed_folders(tree)
         move.destination = self._destination or self._neighbour_folder or old_folder
+        if self._request.dry_run and is_new_folder(tree, move.destination):
+            move.notes.append(f'the folder "{move.destination[1:]}" is new')
         # A bookmark or question enters the tree by a move, even by one to the top.
         if move.destination != old_folder or (state.path is None and state.kind in ("bookmark", "question")):
             check_new_folder(self._db, self._view, state.circle, move.destination, self._now)
@@ -127,12 +143,18 @@ class _MovePlanner:
         if self._is_position_requested:
             self._plan_position(self._tree_reader_for_item(state), move.destination, state.item)
 
-    def move_folder(self, old: str) -> None:
+    def move_folder(self, typed: str) -> None:
         move = self.move
         tree_reader = self._tree_reader_for_audience(self._audience)
+        old = find_folder(tree_reader, typed, by_title=False)
         if not tree_reader.has_items_in(old):
             raise no_such_folder_error(old, find_renamed_folder(self._db, tree_reader, old))
         parent, name = split_path(old)
+        typed_destination = self._destination
+        self._find_typed_folders(tree_reader)
+        if typed_destination and self._destination == old != TOP:
+            # The folder's own name is a new spelling of it.
+            self._destination = checked_folder(f"{parent}/{split_path(typed_destination)[1]}")
         move.destination = new = self._destination or checked_folder(
             f"{self._neighbour_folder or parent}/{name}"
         )

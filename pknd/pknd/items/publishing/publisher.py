@@ -22,7 +22,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.mails import MAIL_FIELD, PAGE_OPENING, SENDER_LABEL
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.authorship import OTHERS_FIELD
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.removed_parts import ConvertedFile, RemovedPart
 from pkn_protocol.records.rosters import name_in
@@ -52,6 +52,7 @@ from pknd.items.publishing.preconditions import Precondition, retry_on_conflict
 from pknd.items.publishing.section_names import check_new_folder
 from pknd.items.publishing.sharing_check import SharingCheck, gives_new_words, has_own_words
 from pknd.items.publishing.storing import Commit, StoredRecords, large_blocks_on_disk
+from pknd.items.publishing.typed_folders import find_folder, is_new_folder, shown_tree
 from pknd.items.publishing.version_body import BodyCompleter
 from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.items.publishing.write_checks import (
@@ -109,6 +110,17 @@ class Publisher:
     def people(self) -> PeopleView:
         """The current view of people and circles."""
         return self._people.view
+
+    def find_destination(
+        self, db: sqlite3.Connection, audience: str | None, typed: str, owner: AuthorId | None = None
+    ) -> str:
+        """Return the path of a typed folder for an item of this audience, or raise as `check_folder` does."""
+        path = find_folder(shown_tree(db, self.people, audience, self._env.now(), owner), typed)
+        self.check_folder(db, audience, path)
+        return path
+
+    def is_new_folder(self, db: sqlite3.Connection, audience: str | None, path: str) -> bool:
+        return is_new_folder(shown_tree(db, self.people, audience, self._env.now()), path)
 
     def check_folder(self, db: sqlite3.Connection, audience: str | None, path: str) -> None:
         """Raise DomainError if the user may not put an item of this audience into the folder `path`."""

@@ -28,7 +28,7 @@ from pknd.base.errors import DomainError
 from pknd.items.editing.filing import place_items, save_folder_settings, save_renamings
 from pknd.items.editing.moves import find_renamed_folder, no_such_folder_error, plan_move
 from pknd.items.publishing.publisher import Publisher
-from pknd.items.publishing.typed_folders import checked_folder
+from pknd.items.publishing.typed_folders import checked_folder, find_folder
 from pknd.items.reading.filters import resolve_filters
 from pknd.items.reading.folders import Folders
 from pknd.items.reading.item_location import find_embedding_note
@@ -177,11 +177,11 @@ class Collections:
         With `include_circles`, the user's own tree includes the items that the user created in circles. The
         web interface turns that off, and shows such items only in the circle's tree.
         """
-        root_folder = checked_folder(request.folder)
-        top_depth = len(names_in(root_folder))
 
         def read_tree(db: sqlite3.Connection) -> Tree:
             reader = self._tree_reader(db, request, include_circles=include_circles)
+            root_folder = find_folder(reader, request.folder)
+            top_depth = len(names_in(root_folder))
             counts = reader.item_counts(root_folder)
             totals = Counter[str]()
             if not counts and root_folder != TOP:
@@ -296,6 +296,16 @@ class Collections:
         titles = await self._env.store.read(read_titles) if in_circles else {}
         names = {place: join_labels(place[1], _folder_name) for place in places}
         return names | titles
+
+    async def find_destination(self, audience: str | None, typed: str) -> str:
+        """Return the path of a typed folder for these readers, or raise DomainError. Empty stays empty."""
+        audience = audience and find_audience(self._publisher.people, audience)
+        find = partial(self._publisher.find_destination, audience=audience, typed=typed)
+        return typed and await self._env.store.read(find)
+
+    async def is_new_folder(self, audience: str, path: str) -> bool:
+        audience = find_audience(self._publisher.people, audience)
+        return await self._env.store.read(lambda db: self._publisher.is_new_folder(db, audience, path))
 
     async def renamed_path(self, request: TreeRequest) -> str | None:
         """Return the present path of a folder that was renamed, or None."""

@@ -30,7 +30,7 @@ from pknd.items.editing.moves import no_such_folder_error
 from pknd.items.editing.placing import draft_placement
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.section_names import check_folder_label
-from pknd.items.publishing.typed_folders import checked_folder
+from pknd.items.publishing.typed_folders import checked_folder, find_folder
 from pknd.items.publishing.version_drafts import UnsignedVersion, usual_kind
 from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.items.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
@@ -145,7 +145,9 @@ class Folders:
 
     async def plan_trash(self, circle: str | None, folder: str) -> TrashPlan:
         tree = self._writable_tree(circle)
-        path = checked_folder(folder)
+        path = await self._env.store.read(
+            lambda db: find_folder(self._tree_reader(db, tree), folder, by_title=False)
+        )
         if path == TOP:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a folder can go into the trash", "open one first")
         return await self._env.store.read(partial(self._read_trash_plan, tree=tree, path=path))

@@ -48,7 +48,7 @@ from pknd.items.publishing.page_checks import reason_to_refuse_page
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.revisions import draft_next_version
 from pknd.items.publishing.stated_circles import with_stated_audience
-from pknd.items.publishing.typed_folders import checked_optional_folder
+from pknd.items.publishing.typed_folders import find_folder, shown_tree
 from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.items.publishing.web_pages import WebPage
 from pknd.items.publishing.write_checks import UnsignedRecord
@@ -217,8 +217,9 @@ def prepare_publication(
         planned = _plan_mail(store, publisher, publish_input, request, planned, plan)
     if isinstance(planned, UnchangedItem):
         return planned
-    if (folder := checked_optional_folder(request.folder)) is not None:
-        store.read_blocking(partial(publisher.check_folder, audience=planned.draft.audience, path=folder))
+    if request.folder is not None:
+        find = partial(publisher.find_destination, audience=planned.draft.audience, typed=request.folder)
+        folder = store.read_blocking(find)
         planned = replace(planned, draft=planned.draft.with_fields(path=folder))
     if request.copied_from is not None:
         planned = replace(
@@ -368,7 +369,7 @@ def plan_publication(
     chosen_audience = requested or old_audience or default_audience
     narrowing = warn_of_narrowing(file_content, chosen_audience, file_plan.audience, people)
     if newest is not None and file_plan.is_same:
-        if _matches_request(db, newest.record, request):
+        if _matches_request(db, newest.record, request, people):
             moved = None if file_plan.moved_from is None else (file_plan.moved_from, file.path)
             rows = match.discovered
             if source is not None and source.file.says_public != file.says_public:
@@ -570,7 +571,7 @@ def _update_bookmark(
     has_new_text = new_note != note
     if (
         not has_new_text
-        and _matches_request(db, record, request)
+        and _matches_request(db, record, request, people)
         and web_page.saved_page in (None, saved_page(db, record))
     ):
         return UnchangedItem(record, warnings=tuple(warnings))
@@ -629,16 +630,19 @@ def _old_copy_notice(audience: str, item: Cid, attachments: int = 0) -> str:
     )
 
 
-def _matches_request(db: sqlite3.Connection, record: Record, request: PublishRequest) -> bool:
+def _matches_request(
+    db: sqlite3.Connection, record: Record, request: PublishRequest, people: PeopleView
+) -> bool:
     """Tell whether a version already has the title, tags and other fields that a request gives."""
     item = record.body
+    tree = shown_tree(db, people, record.audience)
     return (
         isinstance(item, Item)
         and (request.title is None or " ".join(request.title.split()) == item.title)
         and set(clean_tags(request.tags)) <= set(item.tags)
         and request.kind in (None, record.kind)
         and parse_language(request.lang) in (None, item.lang)
-        and checked_optional_folder(request.folder) in (None, state_of(db, record.item_id).path)
+        and (request.folder is None or find_folder(tree, request.folder) == state_of(db, record.item_id).path)
         and request.dated in (None, record.dated)
     )
 

@@ -4,6 +4,7 @@ The settings file stores the circle's id instead. So another circle with the sam
 default audience by accident.
 """
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from pkn_protocol.alerts import AlertKind
@@ -30,14 +31,17 @@ class UserSettings:
         return self._with_audience_label(await self.file.setting(key))
 
     async def set(self, key: str, value: str) -> Setting:
-        view = self.people.view
-        if (
-            key == _AUDIENCE_SETTING_KEY
-            and value not in AUDIENCES
-            and match_circles(view.circles, view, value)
-        ):
-            value = find_circle(view, value).id
-        return self._with_audience_label(await self.file.set(key, value))
+        return self._with_audience_label(await self.file.set(key, self._with_audience_id(key, value)))
+
+    async def set_together(self, values: Mapping[str, str | None]) -> None:
+        """Save all changed values, or none if one is refused. None stands for the default."""
+        changed = {
+            key: value and self._with_audience_id(key, value)
+            for key, value in values.items()
+            if (self.file.is_set(key) if value is None else value != (await self.setting(key)).value)
+        }
+        if changed:
+            await self.file.set_together(changed)
 
     async def unset(self, key: str) -> Setting:
         return await self.file.unset(key)
@@ -51,6 +55,16 @@ class UserSettings:
             f"your default audience is the team {audience_label(view, audience)}, and you are no longer in it"
         )
         return [AlertKind.DEFAULT_AUDIENCE.fault(text)]
+
+    def _with_audience_id(self, key: str, value: str) -> str:
+        view = self.people.view
+        if (
+            key == _AUDIENCE_SETTING_KEY
+            and value not in AUDIENCES
+            and match_circles(view.circles, view, value)
+        ):
+            return find_circle(view, value).id
+        return value
 
     def _with_audience_label(self, setting: Setting) -> Setting:
         if setting.key != _AUDIENCE_SETTING_KEY:

@@ -102,7 +102,17 @@ class ConfigFile:
             await self.on_models_agreed()
             if parsed == self.config.meaning and not self.is_writable:
                 return self._describe_setting(key)
-        return await self._change(key, parsed)
+        await self._change({key: parsed})
+        return self._describe_setting(key)
+
+    async def set_together(self, texts: Mapping[str, str | None]) -> None:
+        """Write all these settings, or none if one is refused. None stands for the default.
+
+        A setting that `set` treats specially, such as `tor`, must not be among them.
+        """
+        await self._change(
+            {key: None if text is None else parse_value(key, text) for key, text in texts.items()}
+        )
 
     def _restore_proxy_password(self, shown: str) -> str:
         """Return the present address for its shown form. Refuse any other address without its password."""
@@ -117,8 +127,10 @@ class ConfigFile:
         ):
             problem = f"{folder} lies in pkn's own data folder, and would be lost with it"
             raise DomainError(ErrorCode.BAD_VALUE, problem, "choose a folder on another drive")
-        changed = await self._change("backup_folder", folder)
-        return replace(changed, alerts=tuple(await self.check_backup_folder()))
+        await self._change({"backup_folder": folder})
+        return replace(
+            self._describe_setting("backup_folder"), alerts=tuple(await self.check_backup_folder())
+        )
 
     async def _check_words_without_daemon(self) -> list[Alert]:
         home = Home(self._path.parent)
@@ -127,7 +139,8 @@ class ConfigFile:
     async def unset(self, key: str) -> Setting:
         """Reset one setting to its default. As with `set`, any value from the command line stops applying."""
         require_setting_rule(key)
-        return await self._change(key, None)
+        await self._change({key: None})
+        return self._describe_setting(key)
 
     async def adopt(self, key: str, text: str | None) -> None:
         """Take a personal setting from another computer. With a read-only file it applies for this run."""
@@ -176,8 +189,8 @@ class ConfigFile:
 
     async def _turn_on_tor(self) -> Setting:
         await asyncio.to_thread(record_consent, Home(self._path.parent).tor)
-        changed = await self._change("tor", True)
-        return replace(changed, alerts=(AlertKind.TOR_WARNING.fault(TOR_WARNING),))
+        await self._change({"tor": True})
+        return replace(self._describe_setting("tor"), alerts=(AlertKind.TOR_WARNING.fault(TOR_WARNING),))
 
     def _build_config(self) -> Config:
         texts = {**self._file_values, **self._command_line, **self._unsaved}
@@ -197,25 +210,27 @@ class ConfigFile:
             value_text = format_for_display(key, value)
         return Setting(key, value_text, rule.default, source, rule.description, rule.needs_restart)
 
-    async def _change(self, key: str, value: object) -> Setting:
+    async def _change(self, values: Mapping[str, object]) -> None:
         async with self._lock:
-            old_value = parse_value(key, self._file_values[key]) if key in self._file_values else None
+            old_texts = self._file_values
+            old_values = {
+                key: parse_value(key, old_texts[key]) if key in old_texts else None for key in values
+            }
             old_command_line = self._command_line
-            command_line = {name: text for name, text in old_command_line.items() if name != key}
-            await self._save(key, value, command_line)
+            command_line = {name: text for name, text in old_command_line.items() if name not in values}
+            await self._save(values, command_line)
             try:
                 await self._apply()
             except Exception:
                 # The user is told that the change has failed, so it must not stay.
-                await self._save(key, old_value, old_command_line)
+                await self._save(old_values, old_command_line)
                 await self._apply()
                 raise
-        return self._describe_setting(key)
 
-    async def _save(self, key: str, value: object, command_line: dict[str, str]) -> None:
-        self._file_values = await asyncio.to_thread(_write_setting, self._path, key, value)
+    async def _save(self, values: Mapping[str, object], command_line: dict[str, str]) -> None:
+        self._file_values = await asyncio.to_thread(_write_settings, self._path, values)
         self._command_line = command_line
-        self._unsaved.pop(key, None)
+        self._unsaved = {key: text for key, text in self._unsaved.items() if key not in values}
         self.config = self._build_config()
 
     async def _apply(self) -> None:
@@ -227,21 +242,22 @@ def _is_writable(path: Path) -> bool:
     return os.access(path, os.W_OK) or not presence.exists(path)
 
 
-def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
-    """Set one key in the settings file atomically, or remove the key if `value` is None.
+def _write_settings(path: Path, values: Mapping[str, object]) -> dict[str, str]:
+    """Set keys in the settings file atomically, and remove each key whose value is None.
 
     Return the file's new settings.
     """
     import tomlkit
 
     if not _is_writable(path):
-        raise ReadOnlySettings(path, key)
+        raise ReadOnlySettings(path, next(iter(values)))
     read_config_file(path)  # Refuses a file that was edited into something else, rather than writing over it.
     document = tomlkit.parse(path.read_text("utf-8-sig")) if presence.exists(path) else tomlkit.document()
-    if value is None:
-        document.pop(key, None)
-    else:
-        document[key] = value if isinstance(value, bool | float) else format_value(value)
+    for key, value in values.items():
+        if value is None:
+            document.pop(key, None)
+        else:
+            document[key] = value if isinstance(value, bool | float) else format_value(value)
     # Write to a symbolic link's target, since people keep their settings in a folder of their own.
     _store_file(Path(os.path.realpath(path)), tomlkit.dumps(document).encode("utf-8"))
     return read_config_file(path)

@@ -1,24 +1,19 @@
 """The path through a folder tree to the current view, with the names and addresses that templates need."""
 
-import posixpath
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, urlencode
 
-from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
-from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
+from pkn_protocol.records.paths import TOP, typed_path
 from pknd.frontends.web.context import KnownPeople, WebContext, form_field
-from pknd.items.publishing.section_names import check_folder_label
 from pknd.items.reading.collections import Branch
-from pknd.social.trust.audiences import find_circle
 from pknd.storage.store.records.folders.trees import Child, Folder, FolderEntry
 
 SIDEBAR_ROWS = 50
 """The most items and subfolders that the sidebar shows of one folder. The folder's own view has all."""
-_MAX_LISTED_FOLDER_ENTRIES = 1000
 
 
 class TreeRoot(NamedTuple):
@@ -110,39 +105,6 @@ def expand_destination(form: Mapping[str, Any]) -> dict[str, Any]:
         return dict(form)
     path = typed_path(f"{destination.get('path', '')}/{form_field(form, 'new')}")
     return {**form, "to": destination.get("to", ""), "parent" if "name" in form else "folder": path}
-
-
-async def resolve_typed_folder(context: WebContext, circle: str | None, typed_folder: str) -> str:
-    """Convert a folder path that the user typed into the real path of that folder in a team.
-
-    The user may type the folders' titles as the tree shows them, in any letter case.
-
-    Raises:
-        DomainError: the path begins with the name of a restricted section. The tree shows sections like
-            folders, but a section has fewer readers than a folder would.
-    """
-    collections = context.items.collections
-    path = typed_path(typed_folder)
-    if circle is None or circle not in collections.circle_names() or path == TOP or path_problem(path):
-        return typed_folder
-    resolved = TOP
-    for name in names_in(path):
-        [level] = await collections.list_folders(
-            [TreeRequest(circle, folder=resolved, limit=_MAX_LISTED_FOLDER_ENTRIES)]
-        )
-        subfolders = [child for child in level.children if isinstance(child, Folder)] if level else []
-        resolved = posixpath.join(resolved, name)
-        if all(folder.path != resolved for folder in subfolders):
-            matches = [
-                folder.path
-                for folder in subfolders
-                if name.casefold() in (folder.label.casefold(), posixpath.basename(folder.path).casefold())
-            ]
-            if not matches and posixpath.dirname(resolved) == TOP:
-                people = context.social.people.view
-                check_folder_label(people, find_circle(people, circle).id, name)
-            resolved = matches[0] if len(matches) == 1 else resolved
-    return resolved
 
 
 async def load_item_tree(context: WebContext, item: ItemDetail, known_people: KnownPeople) -> TreeView | None:

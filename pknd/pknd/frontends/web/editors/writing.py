@@ -16,7 +16,6 @@ from pknd.formats.capture.notes.guesses import overrule_guess
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import first_prose_line
 from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
-from pknd.frontends.web.common.trees import resolve_typed_folder
 from pknd.frontends.web.common.usual_readers import choose_default_readers
 from pknd.frontends.web.common.words import summarise_names
 from pknd.frontends.web.context import CONTEXT, WebContext, form_field
@@ -86,7 +85,7 @@ async def _publish_new_item(request: web.Request) -> web.StreamResponse:
         if form.files:
             await asyncio.to_thread(_check_same_readers, form.text, audience)
         # A refused folder must not leave the files published.
-        folder = await resolve_typed_folder(context, audience, form.values["folder"])
+        folder = await context.items.collections.find_destination(audience, form.values["folder"])
         if folder and _TIME_PATTERN.fullmatch(opened := form.values["opened"]):
             # The folder may have been renamed while the user wrote.
             team = audience if audience in context.items.collections.circle_names() else None

@@ -14,7 +14,7 @@ from pkn_protocol.control.items import DIRECTLY, EditRequest, ItemDetail
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.trees import TreeView, load_item_tree, resolve_typed_folder
+from pknd.frontends.web.common.trees import TreeView, load_item_tree
 from pknd.frontends.web.context import CONTEXT, WebContext, form_field, redirect_to
 from pknd.frontends.web.imports import folder_readers
 from pknd.frontends.web.imports.sources import ticked_consents
@@ -129,18 +129,22 @@ async def _show_upload(
     if upload.task is not None:
         await asyncio.wait([upload.task], timeout=_WAIT_FOR_IMPORT_SECONDS)
     import_request = upload.request
+    folder = checked_optional_folder(import_request.folder) or TOP
     item = None
     name = PurePath(upload.request.paths[0]).name
     if upload.item is not None:
         item = await context.items.service.show(upload.item, fetch=False, timeout_s=0, related=False)
+    is_new_folder = await context.items.collections.is_new_folder(import_request.audience or PRIVATE, folder)
     return context.render(
         request,
         "import/upload.html" if item is None else "import/version.html",
         status=status,
-        tree=await _load_tree(context, upload.circle, checked_optional_folder(import_request.folder) or TOP),
+        tree=await _load_tree(context, upload.circle, folder),
         item=item,
         upload=upload,
-        form_error=form_error or upload.error,
+        trouble=form_error if item is None else None,
+        form_error=upload.error if item is None else form_error,
+        is_new_folder=is_new_folder,
         name=name if len(import_request.paths) == 1 and name != upload.folder.name else "",
         obstacle=item
         and await asyncio.to_thread(_explain_why_not_replaceable, item, Path(import_request.paths[0])),
@@ -174,10 +178,12 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
             find_audience(context.social.people.view, form_field(fields, "to"))
         if action == "version" and upload.item is not None:
             return await _publish_new_version(request, key, upload.item)
-        typed_folder = await resolve_typed_folder(context, upload.circle, form_field(fields, "into").strip())
-        target_folder = (
-            checked_optional_folder(typed_folder or None) if "into" in fields else planned_request.folder
-        )
+        target_folder = planned_request.folder
+        if "into" in fields:
+            readers = upload.circle or form_field(fields, "to")
+            target_folder = await context.items.collections.find_destination(
+                readers, form_field(fields, "into").strip()
+            )
         if (target_folder or "").strip("/") != (planned_request.folder or ""):
             upload.has_new_folder_name = not (
                 await _load_tree(context, upload.circle, target_folder or TOP)

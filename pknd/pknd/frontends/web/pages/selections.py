@@ -21,6 +21,7 @@ from pkn_protocol.control.selections import (
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
+from pknd.frontends.web.common.form_errors import FieldError
 from pknd.frontends.web.context import CONTEXT, WebContext, digest, form_field, local_address
 from pknd.frontends.web.editors.draft_forms import parse_tags
 from pknd.frontends.web.imports.sources import await_summary
@@ -87,6 +88,8 @@ async def _plan(
     if typed["act"] == "rename":
         renaming = RenameTagRequest(typed["tag"], typed["new"])
         plan = await await_summary(selections.rename_tag(replace(renaming, dry_run=True)))
+        if not (plan.changed or plan.unchanged or plan.staying):
+            raise FieldError("tag", f"no page has the tag {typed['tag']!r}", "choose one from the list")
         return plan, selections.rename_tag(replace(renaming, shown=plan.shown))
     tags = parse_tags(typed["tag"])
     if typed["act"] in ("tag", "untag") and not tags:

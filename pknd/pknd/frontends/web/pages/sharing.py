@@ -17,13 +17,7 @@ from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.control.steps import joined
 from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.trees import (
-    SIDEBAR_ROWS,
-    TreeView,
-    expand_destination,
-    load_item_tree,
-    resolve_typed_folder,
-)
+from pknd.frontends.web.common.trees import SIDEBAR_ROWS, TreeView, expand_destination, load_item_tree
 from pknd.frontends.web.context import CONTEXT, WebContext, digest, form_field
 from pknd.frontends.web.routing import WebRoute, get, post
 
@@ -64,9 +58,7 @@ async def _change_item_readers(request: web.Request) -> web.StreamResponse:
     if readers_request.audience == form_field(fields, "circle"):
         readers_request = replace(readers_request, keep=False)
     try:
-        result, _ = await _apply_if_confirmed(
-            context, ref, await _with_resolved_folder(context, readers_request, fields), fields
-        )
+        result, _ = await _apply_if_confirmed(context, ref, readers_request, fields)
     except DomainError as error:
         return await _show_item_readers(request, status=422, trouble=error, typed=fields)
     if result.published is None:
@@ -104,11 +96,13 @@ async def _change_folder_readers(request: web.Request) -> web.StreamResponse:
     path = form_field(fields, "path")
     readers_request = replace(_read_readers_request(fields), circle=form_field(fields, "circle"))
     try:
-        readers_request = await _with_resolved_folder(context, readers_request, fields)
+        folder = await context.items.collections.find_destination(
+            readers_request.audience, readers_request.folder or ""
+        )
         result, is_applied = await _apply_if_confirmed(context, path, readers_request, fields)
     except DomainError as error:
         return await _show_folder_readers(request, fields, status=422, trouble=error)
-    new_path = typed_path(readers_request.folder or path.rstrip("/").rpartition("/")[2])
+    new_path = typed_path(folder or path.rstrip("/").rpartition("/")[2])
     if not is_applied:
         [target_folder] = await context.items.collections.list_folders(
             [TreeRequest(readers_request.audience, folder=new_path, limit=1)]
@@ -142,18 +136,10 @@ async def _apply_if_confirmed(
     ), True
 
 
-async def _with_resolved_folder(
-    context: WebContext, readers_request: ReadersRequest, fields: Mapping[str, Any]
-) -> ReadersRequest:
-    folder = await resolve_typed_folder(
-        context, readers_request.audience, form_field(fields, "folder").strip()
-    )
-    return replace(readers_request, folder=folder or None)
-
-
 def _read_readers_request(fields: Mapping[str, Any]) -> ReadersRequest:
     return ReadersRequest(
         form_field(fields, "to"),
         kind={"note": Kind.NOTE, "page": Kind.PAGE}.get(form_field(fields, "kind")),
+        folder=form_field(fields, "folder").strip() or None,
         keep=bool(form_field(fields, "keep")),
     )

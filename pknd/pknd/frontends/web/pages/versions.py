@@ -121,6 +121,10 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
         # A team's list of changes also links here for a member who cannot read the earlier versions.
         message = "This computer has no earlier version to compare with, so here is the current text."
         return context.redirect_with_warnings(request, f"/items/{item.item}", [message])
+    except DomainError as error:
+        if error.code != ErrorCode.NO_SUCH_ITEM:
+            raise
+        return context.redirect_with_warnings(request, f"/items/{item.item}/history", [error.message])
     before = read_version or await items.show_versions([changes.before.id], timeout_s=_FETCH_SECONDS)
     after = item if read_version else await items.show_versions([changes.after.id], timeout_s=_FETCH_SECONDS)
     if read_version or "since" in request.query:

@@ -54,4 +54,4 @@ async def _set_outer_address(request: web.Request) -> web.StreamResponse:
     config = context.social.settings
     await (config.set("outer_address", address) if address else config.unset("outer_address"))
     await context.phones.cancel_pairing()
-    return redirect_to("/phones")
+    return context.redirect_as_saved(request, "/phones")

@@ -5,9 +5,11 @@ from functools import partial
 from pathlib import Path
 
 from aiohttp import web
+from multidict import MultiDict
 
 from pkn_protocol.control.backups import CheckWordsRequest
-from pknd.frontends.web.common.form_errors import FieldError
+from pkn_system import presence
+from pknd.frontends.web.common.form_errors import FieldError, FormError
 from pknd.frontends.web.context import CONTEXT, WebContext, form_field, redirect_to
 from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.frontends.web.settings.next_home import NEXT_HOME
@@ -94,10 +96,12 @@ async def _set_backup_folder(request: web.Request) -> web.StreamResponse:
     suggested = form_field(fields, "suggested")
     folder = suggested or form_field(fields, "backup_folder").strip()
     settings = context.social.settings
+    if any(await asyncio.to_thread(probe, presence.is_file, [Path(folder)])):
+        raise FieldError("backup_folder", f"the path {folder} is a file", "name a folder")
     if suggested:
         await asyncio.to_thread(create_suggested_folder, Path(suggested), context.home)
     await (settings.set("backup_folder", folder) if folder else settings.unset("backup_folder"))
-    return redirect_to("/backup")
+    return context.redirect_as_saved(request, "/backup")
 
 
 async def _check_backup(request: web.Request) -> web.StreamResponse:
@@ -108,7 +112,8 @@ async def _check_backup(request: web.Request) -> web.StreamResponse:
         file = str(upload)
     elif Path(file).parent not in await _backup_folders(context):
         raise FieldError("file", "that backup is not there any more", "choose it again")
-    await request.app[TRIAL].check(file, form_field(fields, "secret")[:_MAX_SECRET_CHARS])
+    form = {name: form_field(fields, name) for name in ("file", "uploaded", "new_key") if name in fields}
+    await request.app[TRIAL].check(file, form_field(fields, "secret")[:_MAX_SECRET_CHARS], form)
     return redirect_to("/backup/check")
 
 
@@ -121,6 +126,11 @@ async def _restore_note(request: web.Request) -> web.StreamResponse:
 async def _show_trial(request: web.Request) -> web.StreamResponse:
     """Show the progress, or the result with the notes that are missing here or that match a word."""
     trial = request.app[TRIAL]
+    if trial.failure and not trial.report:
+        # The check may fail long after its form was answered.
+        view = "/restore/backup" if "uploaded" in trial.form else "/backup#try"
+        form_error = FormError(request.path, MultiDict(trial.form), trial.failure.body(), trial.failure)
+        return request.app[CONTEXT].return_form(request, view, form_error)
     wanted = request.query.get("title", "").strip()
     notes = trial.report["notes"] if trial.report else []
     if wanted:

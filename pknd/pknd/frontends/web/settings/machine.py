@@ -140,16 +140,12 @@ async def _save_settings(request: web.Request) -> web.StreamResponse:
     """Save the settings that were changed."""
     context = request.app[CONTEXT]
     fields = await context.read_form(request)
-    current = {setting.key: setting.value for setting in (await context.social.settings.settings()).settings}
     keys = (*_NON_CHECKBOX_SETTINGS, *CONSENTS)
     submitted = {key: form_field(fields, key).strip() for key in keys if key in fields}
     submitted |= {key: "true" if key in fields else "false" for key in _CHECKBOX_SETTINGS}
-    for key, value in submitted.items():
-        if not value and key in _SETTINGS_BLANK_IF_DEFAULT:
-            await context.social.settings.unset(key)
-        elif value != current.get(key):
-            await context.social.settings.set(key, value)
-    return redirect_to("/machine")
+    defaults = {key: None for key in _SETTINGS_BLANK_IF_DEFAULT if submitted.get(key) == ""}
+    await context.social.settings.set_together(submitted | defaults)
+    return context.redirect_as_saved(request, "/machine")
 
 
 async def _choose_networks(request: web.Request) -> web.StreamResponse:
@@ -202,7 +198,7 @@ async def _show_semantic_search(request: web.Request) -> web.StreamResponse:
 async def _set_semantic_search(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     await context.social.settings.set("meaning", form_field(await context.read_form(request), "model"))
-    return redirect_to("/meaning")
+    return context.redirect_as_saved(request, "/meaning")
 
 
 async def _show_transcription_and_ocr(request: web.Request, **variables: Any) -> web.StreamResponse:
@@ -221,23 +217,15 @@ async def _show_transcription_and_ocr(request: web.Request, **variables: Any) ->
     )
 
 
-async def _set_recognition(context: WebContext, files: str, speech_model: str) -> None:
-    """Change both settings in the order that starts nothing which the form turns off."""
-    settings = context.social.settings
-    if files == recognition.OFF:
-        await settings.set("recognise", files)
-    if speech_model and speech_model != (await settings.setting("speech_model")).value:
-        await settings.set("speech_model", speech_model)
-    if files != recognition.OFF:
-        await settings.set("recognise", files)
-
-
 async def _change_recognition(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     fields = await context.read_form(request)
     if files := form_field(fields, "files"):
-        await _set_recognition(context, files, form_field(fields, "speech_model"))
-        return redirect_to("/recognition")
+        values = {"recognise": files}
+        if speech_model := form_field(fields, "speech_model"):
+            values["speech_model"] = speech_model
+        await context.social.settings.set_together(values)
+        return context.redirect_as_saved(request, "/recognition")
     everything, decline, confirmed = (
         bool(form_field(fields, name)) for name in ("all", "decline", "confirmed")
     )

@@ -29,15 +29,18 @@ class TrialSession:
         self._tasks = Tasks()
         self._expiry: asyncio.TimerHandle | None = None
         self._secret = ""
+        self.form: dict[str, str] = {}
+        """The fields that began the check, without the secret."""
         self.progress: tuple[int, int] | None = None
         """The bytes read and their total, or None if no work is running."""
         self.report: dict[str, Any] | None = None
         self.restored: dict[str, RestoredNote] = {}
         self.failure: DomainError | None = None
 
-    async def check(self, file: str, secret: str) -> None:
+    async def check(self, file: str, secret: str, form: dict[str, str]) -> None:
         """Begin to check a backup. An earlier trial ends, since its drive may hang."""
         await self.close()
+        self.form = form
 
         async def work() -> None:
             self.report = await run_backup(

@@ -31,6 +31,7 @@ from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.frontends.web.settings.login import try_install_service
 from pknd.frontends.web.teams.invitations import preview_readable_items
 from pknd.frontends.web.teams.mailboxes import has_mailbox, mailbox_form
+from pknd.social.circles.control.arguments import validate_circle_name
 from pknd.storage.store.changes import Topic
 
 _FRONT_PAGE_SECONDS = 6.0
@@ -153,6 +154,8 @@ async def _apply_welcome_choice(
     link = form_values.get("link", "")
     if form_values.get("name") == "":
         raise DomainError(ErrorCode.BAD_REQUEST, "type your name")
+    if choice == "team":
+        validate_circle_name(form_values["team"])
     if choice == "join":
         if not link:
             raise DomainError(ErrorCode.BAD_REQUEST, "paste the invitation, or choose its file")

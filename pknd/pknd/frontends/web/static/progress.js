@@ -7,6 +7,7 @@
     const answer = await fetch(location.pathname).catch(() => null);
     if (!answer?.ok) continue;
     const view = new DOMParser().parseFromString(await answer.text(), "text/html");
+    if (answer.redirected || view.getElementById("form-error")) return location.reload();
     const fresh = view.getElementById("progress-state");
     // A command in it may be selected.
     if (fresh?.isEqualNode(shown)) continue;

@@ -19,7 +19,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.steps import joined
 from pkn_protocol.records.paths import TOP, trail, typed_path
 from pknd.base.errors import DomainError
-from pknd.frontends.web.common.trees import TreeView, expand_destination, resolve_typed_folder
+from pknd.frontends.web.common.trees import TreeView, expand_destination
 from pknd.frontends.web.common.words import as_sentence
 from pknd.frontends.web.context import (
     CONTEXT,
@@ -235,7 +235,7 @@ async def _handle_move(request: web.Request) -> web.StreamResponse:
         mine=tree_request.circle is None and (not item or "author" in request.query or "viewed" in form),
     )
     try:
-        folder = await _read_destination(context, item, tree_request, form)
+        folder = await _read_destination(context, tree_request, form)
         if "parent" in form and folder and folder != typed_path(tree_request.folder):
             target_tree = TreeView(
                 await collections.branch(replace(tree_request, folder=folder, limit=1)), known_people
@@ -270,29 +270,22 @@ async def _handle_move(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _read_destination(
-    context: WebContext, item: str | None, source: TreeRequest, form: Mapping[str, Any]
-) -> str | None:
+async def _read_destination(context: WebContext, source: TreeRequest, form: Mapping[str, Any]) -> str | None:
     """Read a move's destination from the form.
 
     For an item, that is the folder to move the item into. For a folder, it is the folder's new path.
     """
     if "parent" in form:
-        parent = await resolve_typed_folder(context, source.circle, form_field(form, "parent"))
+        parent = await context.items.collections.find_destination(source.circle, form_field(form, "parent"))
         new_path = typed_path(f"{parent}/{form_field(form, 'name')}")
-        if (path := await resolve_typed_folder(context, source.circle, new_path)) == typed_path(
+        if (path := await context.items.collections.find_destination(source.circle, new_path)) == typed_path(
             source.folder
         ):
             return new_path  # a new spelling of its name
         if typed_path(source.folder) in trail(path)[1:-1]:
             raise DomainError(ErrorCode.BAD_REQUEST, "a folder cannot go inside itself", "choose another one")
         return path
-    folder = form_field(form, "folder") if "folder" in form else None
-    # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
-    if item and folder and "viewed" not in form:
-        item_to_move = await context.items.service.show(item, fetch=False, timeout_s=0, related=False)
-        return await resolve_typed_folder(context, item_to_move.audience, folder)
-    return folder
+    return form_field(form, "folder") if "folder" in form else None
 
 
 def unmoved_warnings(unmoved: Sequence[UnmovedItem]) -> list[str]:

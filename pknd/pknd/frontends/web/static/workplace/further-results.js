@@ -26,6 +26,7 @@ export function followFurtherResults(signal) {
       const firstNew = list.children.length;
       const hadFocus = link === document.activeElement;
       list.insertAdjacentHTML("beforeend", rows);
+      list.dispatchEvent(new Event("pkn:rows", { bubbles: true }));
       link.remove();
       const row = list.children[firstNew] ?? list.lastElementChild;
       if (hadFocus) /** @type {HTMLElement | null} */ (row?.querySelector("h2 a") ?? null)?.focus();
