@@ -39,7 +39,8 @@ def test_a_refused_form_comes_back_in_its_dialog(chromium: Browser, tmp_path: Pa
             name.fill("a/b")
             name.press("Enter")
             expect(name).to_have_accessible_description(
-                "'a/b' cannot be a name in a team. Choose a name without a slash, of at most 32 bytes."
+                "'a/b' cannot be a name in a team. "
+                "Choose one without a slash or very new emoji, of at most 32 bytes."
             )
             expect(name).to_be_focused()
             name.fill("Benny")
