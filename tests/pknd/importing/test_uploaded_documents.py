@@ -196,7 +196,10 @@ async def test_a_renamed_document_is_not_doubled_as_a_page(tmp_path: Path) -> No
 
 
 async def test_a_document_does_not_overwrite_the_page_that_links_to_it(tmp_path: Path) -> None:
-    files = {"office/Budget.md": "# Budget\n\n[form](Budget.docx)\n", "office/Budget.docx": docx("Form.")}
+    files: Files = {
+        "office/Budget.md": "# Budget\n\n[form](Budget.docx)\n",
+        "office/Budget.docx": docx("Form."),
+    }
     async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
         await upload(browser, files)
         before = await tree(ann)
