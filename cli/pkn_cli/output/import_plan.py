@@ -61,6 +61,8 @@ def plan_lines(
             if len(files) <= MAX_LISTED_FILES
             else _folder_summary_lines(files, formatter)
         )
+    if plan.new_folder and plan.files:
+        yield f'The folder "{sanitized(plan.new_folder[1:])}" is new.'
     yield from left_out_lines(plan.ignored, formatter)
 
 

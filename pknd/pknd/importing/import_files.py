@@ -1,6 +1,7 @@
 """Import of files and folders: repeatable, bounded in memory; bad files are reported and skipped."""
 
 import asyncio
+import sqlite3
 from collections.abc import AsyncGenerator, Container, Mapping, Sequence
 from contextlib import aclosing, nullcontext
 from dataclasses import replace
@@ -33,6 +34,7 @@ from pknd.importing.stages.read import ReadFiles, find_files, read_documents, re
 from pknd.importing.stages.report import preview, report
 from pknd.items.publishing.consent import current_consent
 from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.typed_folders import find_folder, is_new_folder, shown_tree
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_sets import ensure_set_stored
@@ -195,7 +197,8 @@ class Importer:
                 lambda: report(job, read, plan, preview(job, read, plan), pruned, matched.ignored)
             )
             await asyncio.to_thread(prepare_import, job, read.scan, plan)
-            yield summary
+            audience = read.scan.requested_audience or read.scan.default_audience
+            yield replace(summary, new_folder=await job.read_store(partial(_find_new_folder, job, audience)))
             return
         if (plan.returning or plan.unmarked) and not has_restored:
             await self.pruner.reinstate(plan.unmarked)
@@ -259,3 +262,10 @@ def _with_canonical_paths(request: ImportRequest) -> ImportRequest:
     )
     forced_paths = tuple(str(canonical_path(Path(path))) for path in request.also)
     return replace(request, paths=tuple(paths), also=forced_paths)
+
+
+def _find_new_folder(job: ImportJob, audience: str, db: sqlite3.Connection) -> str | None:
+    if job.request.folder is None:
+        return None
+    tree = shown_tree(db, job.people, audience)
+    return path if is_new_folder(tree, path := find_folder(tree, job.request.folder)) else None

@@ -381,6 +381,8 @@ class ImportSummary:
     """The room that the imported files take in the home. Those that do not fit are among the `failed`."""
     trashed: tuple[GoneFile, ...] = ()
     """The deleted files whose items went into the trash. The items of those in `gone` stay."""
+    new_folder: str | None = None
+    """In a dry run, the requested `folder`, if the tree does not have it yet."""
 
 
 TRASH_DAYS = 30

@@ -51,6 +51,10 @@ def test_no_command_makes_a_twin_of_a_folder(tmp_path: Path, team: str | None) -
             done = ann.run("move", *command, "--dry-run")
             assert 'Old" is new' in done.stdout + done.stderr, command
 
+        (files / "more" / "later.md").write_text("# Later\n")
+        plan = ann.run("import", str(files / "more"), *to, "--folder", "People/Old", "--dry-run")
+        assert 'hr/Old" is new' in plan.stdout + plan.stderr
+
         # Any colleague can set a title, so it selects nothing for an act.
         assert ann.run("trash", "add", "People/", *in_team, "--yes").returncode == 1
         ann.pkn("trash", "add", "HR/Team norms/", *in_team, "--yes")

@@ -13,7 +13,7 @@ from pkn_protocol.records.places import Placement
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.items.audience_changes.earlier_copies import EarlierCopy, find_copies
-from pknd.items.publishing.typed_folders import checked_folder, find_folder, shown_tree
+from pknd.items.publishing.typed_folders import find_folder, shown_tree
 from pknd.social.circles.membership import find_managed_circle
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import PeopleView
@@ -57,7 +57,8 @@ def plan_folder_move(
         )
     path = find_folder(shown_tree(db, view, source), typed_path, by_title=False)
     # The names of its parent folders belong to the old circle, so they are not copied.
-    new_path = TOP + split_path(path)[1] if request.folder is None else checked_folder(request.folder)
+    typed = TOP + split_path(path)[1] if request.folder is None else request.folder
+    new_path = find_folder(shown_tree(db, view, target), typed, by_title=request.folder is not None)
     folder = FolderMove(source, target, path, new_path, (), {})
     source_items = _list_folder_items(db, source, path)
     target_items = _list_folder_items(db, target, folder.new_path)
