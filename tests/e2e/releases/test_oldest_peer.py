@@ -39,6 +39,9 @@ def test_notes_pages_comments_and_deletions_travel_both_ways(tmp_path, is_founde
                 reader.pkn("comment", note, "Thanks.")
                 await_text(writer, note, "Thanks.")
                 writer.pkn("retract", note, "--yes")
+                if reader is old:
+                    # 0.15.0 knows no trash outside teams, and opens such a note by its link.
+                    writer.pkn("trash", "empty", "--yes")
                 await_deletion(reader, note)
         peer = new.pkn("peers", "Bruno")
         assert (peer["state"], peer["older"], peer["upgrade_mark"]) == ("online", True, None)

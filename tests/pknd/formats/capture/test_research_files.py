@@ -132,7 +132,7 @@ def test_pages_wait_while_quartos_settings_are_broken(tmp_path):
 
 def test_quartos_output_and_the_trash_of_apple_notes_are_left_out(tmp_path):
     for name in ("_quarto.yml", "_freeze/a/html.json", "_site/a.html", "Recently Deleted/a.md"):
-        captured(tmp_path, name)
+        captured(tmp_path, name, "Words")
     skipped = {found.path.name for found in walk([tmp_path]) if found.skip_reason}
     assert skipped == {"_freeze", "_site", "Recently Deleted"}
 

@@ -243,7 +243,7 @@ def services(script: Script, home: Home) -> Services:
 
     class Subsystem:
         deliveries, settings, copies = AllDelivered(), ConfigFile(home.config, {}), NoCopies()
-        refusals = deliveries
+        revocations = deliveries
 
         def __getattr__(self, name: str) -> object:
             return every

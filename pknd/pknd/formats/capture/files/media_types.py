@@ -158,5 +158,5 @@ def _detect_by_signature(head: bytes, name: str) -> str:
             and match.confidence >= _MIN_SIGNATURE_CONFIDENCE
             and not match.mime_type.startswith("text/")
         ):
-            return str(match.mime_type)
+            return str(match.mime_type).lower()
     return OCTET_STREAM
