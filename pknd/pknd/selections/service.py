@@ -23,7 +23,7 @@ from pkn_protocol.control.selections import (
 )
 from pkn_protocol.control.work import DeletionMode, Progress, RetractRequest, RetractSummary
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import cid_text, parse_cid
+from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.followed_folders.readers.service import FolderReaders
 from pknd.formats.capture.fields.tags import clean_tag
@@ -31,13 +31,12 @@ from pknd.items.editing.filing import CLOCK_AHEAD_REASON, reason_not_movable, sa
 from pknd.items.publishing.consent import current_consent
 from pknd.items.reading.filters import resolve_filters
 from pknd.items.reading.folders import TrashPlan
-from pknd.items.reading.trash import select_trashed
 from pknd.items.references import find_item, find_record, is_in_trash
 from pknd.items.sources.renamed_tags import draft_renaming
 from pknd.items.versions.editors import is_own
 from pknd.items.wiring import ItemServices
 from pknd.selections.acts import Act, FolderAct, ReadersAct, RenameAct, RestoreAct, TagAct, explain_refusal
-from pknd.selections.trashed import find_trashed
+from pknd.selections.trashed import find_trashed, plan_emptying
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.folders.typed_titles import with_folder_titles
 from pknd.storage.store.records.items.audience_changes import current_item_id
@@ -173,17 +172,10 @@ class Selections:
                 )
             request = replace(request, items=ids, conditions=())
         elif request.from_trash:
-            own = await self._env.store.read(
-                lambda db: select_trashed(db, people, ItemFilter(), only_own=True)
+            ids, warnings = await self._env.store.read(
+                partial(plan_emptying, people=people, named=set(request.items))
             )
-            named = set(request.items)
-            ids = tuple(ref for ref in map(cid_text, own) if ref in named or not named)
             request = replace(request, items=ids, paths=(), last_import=False)
-            if waiting_count := await self._env.store.read(
-                lambda db: sum(state_of(db, parse_cid(ref)).waits_for_file for ref in ids)
-            ):
-                waiting = count(waiting_count, "item")
-                warnings = (f"this includes {waiting} of missing files, which stay out if they return",)
         elif request.folder is not None:
             plan = await self._items.collections.folders.plan_trash(request.circle, request.folder)
             warnings = tuple(f"{item.title!r} stays: {item.reason}" for item in plan.staying)

@@ -1,22 +1,29 @@
 """Selecting items in the trash, by all that can have put them there."""
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.selections import RestoreSelectionRequest
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import cid_text
 from pknd.items.deleting.retract import items_from_files
 from pknd.items.publishing.typed_folders import checked_folder
 from pknd.items.reading.filters import resolve_filters
 from pknd.items.reading.trash import select_trashed
 from pknd.items.references import find_item, resolve_trashed_title
+from pknd.items.sources.files import is_edited_since_file
+from pknd.items.versions.item_text import load_versions
 from pknd.social.trust.audiences import find_circle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
+from pknd.storage.store.sources.gone_files import marked_sources
 
 
 def find_trashed(
@@ -47,3 +54,30 @@ def find_trashed(
     selected = [state for state in selected if not state.waits_for_file] or selected
     named = (find_item(db, resolve_trashed_title(db, ref)) for ref in request.items)
     return [*named, *filter(None, (current_version(db, state.item) for state in selected))]
+
+
+def plan_emptying(
+    db: sqlite3.Connection, people: PeopleView, named: Collection[str]
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Choose the items that emptying the user's own trash erases, and word the warnings.
+
+    An item that a mark has parted from its file looks like a duplicate of the file's present item. So it
+    stays if it holds the only copy of an edit. With `named`, only those ids count.
+    """
+    marked_items = {source.item for source in marked_sources(db)}
+    ids = []
+    warnings: list[str] = []
+    waiting_count = 0
+    for item in select_trashed(db, people, ItemFilter(), only_own=True):
+        state, ref = state_of(db, item), cid_text(item)
+        heads = load_versions(db, state.heads) if item in marked_items else []
+        if edited := next((head.record for head in heads if is_edited_since_file(db, head.record)), None):
+            text = f"{body_of(edited).title!r} stays in the trash, since it has edits that its file lacks"
+            warnings.append(Notice(text, NextStep(Step.SHOW_HISTORY, {"item": ref})))
+        elif ref in named or not named:
+            ids.append(ref)
+            waiting_count += state.waits_for_file and item not in marked_items
+    if waiting_count:
+        waiting = count(waiting_count, "item")
+        warnings.append(f"this includes {waiting} of missing files, which stay out if they return")
+    return tuple(ids), tuple(warnings)

@@ -7,8 +7,9 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.folders import PruneRequest
-from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.work import RetractRequest
 from pknd.storage.store.records.items.own_trash import own_trash
 from tests.support.folders import PNG, imported, items, note, write
 from tests.support.following import Garden, following
@@ -143,6 +144,34 @@ async def test_a_team_keeps_its_trash_and_a_colleagues_page_waits(tmp_path: Path
         await imported(ann, garden.folder / "Ash.md", audience="garden", widen=True)
         await settle()
         assert [item.item for item in (await items(ben))["Ash"]] == [before["Ash"].item]
+
+
+@pytest.mark.parametrize("is_imported", [False, True])
+async def test_an_edit_made_in_pkn_outlives_a_mark_and_an_emptied_trash(
+    tmp_path: Path, is_imported: bool
+) -> None:
+    files = notes_named("Loan", "Oak", "Elm")
+    async with following(tmp_path, files, "trusted") as garden:
+        ann, notes = garden.one, garden.folder
+        service = ann.daemon.items.service
+        loan = (await garden.items())["Loan"].item
+        await service.edit(loan, EditRequest(text=note("Loan") + "\nPaid 50.\n"))
+        write(notes, {f"{name}.md": MARK + note(name) for name in ("Loan", "Oak")})
+        assert await shared(garden) == {"Elm"}
+        *_, summary = [
+            step
+            async for step in ann.daemon.import_export.selections.retract(RetractRequest(from_trash=True))
+        ]
+        assert [item.title for item in summary.items] == ["Oak"]
+        assert "'Loan' stays in the trash, since it has edits that its file lacks" in summary.warnings
+        write(notes, {"Loan.md": note("Loan").replace("\n", "\n\nFrom the bank.\n", 1)})
+        if is_imported:
+            await imported(ann, notes / "Loan.md", audience="trusted", widen=True)
+        else:
+            await service.publish(PublishRequest(path=str(notes / "Loan.md"), audience="trusted", widen=True))
+        await settle()
+        shown = await service.show(loan, fetch=False, timeout_s=0)
+        assert "Paid 50." in shown.text and "From the bank." in shown.text and "<<<" not in shown.text
 
 
 async def test_an_import_obeys_marks_and_prunes_ignored_files_when_told(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.sources.former_items import former_items_below, is_shown_to_others
+from pknd.storage.store.sources.former_items import former_rows_below, is_shown_to_others
 from pknd.storage.store.sources.gone_files import marked_sources
 from pknd.storage.store.sources.source_files import (
     Fate,
@@ -54,14 +54,15 @@ class MarkKeeper(Protocol):
 
 def find_marked(db: sqlite3.Connection, people: PeopleView, files: Collection[MarkedFile]) -> list[Source]:
     """Find the earlier items of these files that have readers whom the files themselves now rule out."""
-    former_items = defaultdict[Path, list[Cid]](list)
+    # The items of each file, with the versions that they last had from it.
+    former_items = defaultdict[Path, dict[Cid, Cid]](dict)
     for root in {Path(file.plan.file.path.anchor) for file in files}:
-        for item, path in former_items_below(db, root):
-            former_items[path].append(item)
+        for row in former_rows_below(db, root):
+            former_items[row.path][row.item] = Cid(row.record)
     marked = {}
     for plan, limit, is_attachment in files:
-        left_items = [plan.source.item] if plan.left and plan.source else []
-        for item in (*former_items[plan.file.path], *left_items):
+        left_items = {plan.source.item: plan.source.record} if plan.left and plan.source else {}
+        for item, version in (former_items[plan.file.path] | left_items).items():
             state = state_of(db, item)
             is_too_wide = widens_audience(limit, state.audience or PUBLIC, people)
             if not (state.heads and is_too_wide) or state.is_trashed or _has_other_file(db, item, plan):
@@ -72,7 +73,9 @@ def find_marked(db: sqlite3.Connection, people: PeopleView, files: Collection[Ma
             if not (is_attachment and is_shown_to_others(db, item)):
                 fate = Fate.OPEN if _is_users_act(plan) else Fate.OLD
                 file = SourceFile(plan.file.path, b"", b"")
-                marked[item] = Source(file, item, state.heads[0], fate=fate, cause=GoneCause.MARKED)
+                # If the file returns, it replaces only its own version, so edits made in pkn stay.
+                base = version or state.heads[0]
+                marked[item] = Source(file, item, base, fate=fate, cause=GoneCause.MARKED)
     return list(marked.values())
 
 

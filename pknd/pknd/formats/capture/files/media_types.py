@@ -141,7 +141,7 @@ def detect_media_type(head: bytes, name: str, *, is_complete: bool) -> str:
             (kind for signature, kind in _SHORT_FILE_SIGNATURES if re.match(signature, head, re.DOTALL)),
             detected,
         )
-    return detected
+    return detected.lower() if recording_type else detected  # puremagic writes "audio/AMR".
 
 
 def _detect_by_signature(head: bytes, name: str) -> str:
@@ -158,5 +158,5 @@ def _detect_by_signature(head: bytes, name: str) -> str:
             and match.confidence >= _MIN_SIGNATURE_CONFIDENCE
             and not match.mime_type.startswith("text/")
         ):
-            return str(match.mime_type).lower()
+            return str(match.mime_type)
     return OCTET_STREAM

@@ -145,7 +145,7 @@ async def _empty_trash(request: web.Request) -> web.StreamResponse:
     fields = await context.read_form(request) if request.method == "POST" else {}
     plan = await _run_retraction(context, RetractRequest(from_trash=True, dry_run=True))
     if not plan.items:
-        return redirect_to("/trash")
+        return context.redirect_with_warnings(request, "/trash", plan.warnings)
     items = tuple(sorted(item.id for item in plan.items))
     confirmation = form_field(fields, "sure") if form_field(fields, "shown") == digest(items) else ""
     return await _preview_or_erase(
