@@ -11,15 +11,17 @@ import type { EditorView } from "prosemirror-view";
 import type { Batch } from "../../pknd/browser/editor/live/batches.ts";
 import { Binding } from "../../pknd/browser/editor/live/binding.ts";
 import { Line, type Update } from "../../pknd/browser/editor/live/line.ts";
-import type { MergeNow } from "../../pknd/browser/editor/live/table-clashes.ts";
+import { afterMerges, type MergeNow, type Texts } from "../../pknd/browser/editor/live/table-clashes.ts";
 import { sparingUndo } from "../../pknd/browser/editor/live/undo.ts";
 import { commentSpans } from "../../pknd/browser/editor/markdown/comments.ts";
 import { open, parse, type Source, schema } from "../../pknd/browser/editor/markdown/index.ts";
 import { closeLongComment, shortcuts } from "../../pknd/browser/editor/rules.ts";
-import { move } from "../../pknd/browser/editor/tables.ts";
+import { add, move } from "../../pknd/browser/editor/tables.ts";
 
 const ROUNDS = Number(process.argv[2] ?? 3);
 const TEXT = "Topics  __first__.\n\n* one\n* two\n\n|A|B|\n|-|-|\n|left|right|\n\nThe end.\n";
+
+const conflict: MergeNow = ({ mine, theirs }) => `<<<<<<<\n${theirs}=======\n${mine}>>>>>>>\n`;
 
 class Host {
   static sent: string[] = [];
@@ -306,6 +308,63 @@ test("a table's edits are merged once, although another tab brings in some of th
   ann.show(ann.line.adopt(0, branch, merge));
   settle(ann, ben);
   assert.match(ann.text(), /\|right\|left123\|/);
+});
+
+/** A table's Markdown as its rows, without the rule. */
+const gridOf = (text: string) =>
+  text
+    .replace(/ /g, "")
+    .match(/^\|[^-].*$/gm)
+    ?.join(" ");
+
+/** Ann changes the columns, and then Ben adds a row. */
+function withNewRow(change: (ann: Tab) => void, ...values: string[]): [Tab, Tab] {
+  const [ann, ben] = pair();
+  change(ann);
+  settle(ann, ben);
+  ben.at("right").run(add("row", "last"));
+  for (const value of values) {
+    ben.type(value);
+    ben.run(goToNextCell(1));
+  }
+  settle(ann, ben);
+  return [ann, ben];
+}
+
+test("a colleague's new row keeps its heads when a change of columns is left out", async () => {
+  const [ann] = withNewRow((tab) => tab.at("left").run(deleteColumn), "new");
+  const ask = async ({ mine, since, theirs }: Texts) => {
+    assert.deepEqual([since, mine].map(gridOf), ["|B| |right|", "|B| |right| |new|"]);
+    return `${theirs}| | new |\n`;
+  };
+  const { doc } = await afterMerges(ask, (merge) =>
+    ann.line.without([{ tab: ann.line.tab, after: 0 }], merge),
+  );
+  assert.equal(gridOf(ann.source.save(doc).text), "|A|B| |left|right| ||new|");
+});
+
+test("words that are left out come back in no conflict", () => {
+  for (const isOneBatch of [true, false]) {
+    const addSecret = (tab: Tab) => {
+      tab.at("left").run(add("column", "after"));
+      if (!isOneBatch) settle(tab);
+      tab.type("secret");
+    };
+    const [ann, ben] = withNewRow(addSecret, "1", "2", "3");
+    ben.at("secret").type("his");
+    settle(ann, ben);
+    const { text } = ann.source.save(ann.line.without([{ tab: ann.line.tab, after: 0 }], conflict).doc);
+    assert.equal(gridOf(text), "|A|B| |left|right| |A|his|B| |left||right| |1|2|3|");
+  }
+});
+
+test("a change of columns is not undone once a colleague has added a row", () => {
+  for (const command of [deleteColumn, addColumnAfter]) {
+    const [ann] = withNewRow((tab) => tab.at("left").run(command), "new");
+    const before = ann.text();
+    ann.run(undo);
+    assert.equal(ann.text(), before);
+  }
 });
 
 test("hidden comments and unpublished files stay with their writer, and keep their places", () => {

@@ -5,7 +5,7 @@ import { applied, type Batch, encoded, type Fields, MOST_STEPS } from "./batches
 import { fewSteps, stepsBetween, withoutPassingWords } from "./changes.ts";
 import { Draft, type Start } from "./draft.ts";
 import { carried, type Line } from "./line.ts";
-import { type MergeNow, type Tabs, type Texts, tabsOf, withWriters } from "./table-clashes.ts";
+import { afterMerges, type Merge, type MergeNow, type Tabs, tabsOf, withWriters } from "./table-clashes.ts";
 
 /** A tab's batches behind the number `after`. */
 interface Typing {
@@ -34,8 +34,6 @@ interface Stage {
   count: number;
 }
 
-type Merge = (texts: Texts) => Promise<string>;
-
 export function replayed(earlier: Earlier): Draft {
   const old = new Draft(earlier);
   old.line.receive(0, earlier.batches, "");
@@ -45,7 +43,9 @@ export function replayed(earlier: Earlier): Draft {
 export async function stagesOf(earlier: Earlier, draft: Draft, merge: Merge): Promise<Stage[]> {
   const old = replayed(earlier);
   const { shares, discarded, known } = earlier;
-  const states = shares.map((_, at) => old.line.without([...discarded, ...shares.slice(at + 1).flat()]));
+  const states = await afterMerges(merge, (mergeNow) =>
+    shares.map((_, at) => old.line.without([...discarded, ...shares.slice(at + 1).flat()], mergeNow)),
+  );
   const last = states[states.length - 1].fields;
   const reached = old.line.docAt(known);
   let previous = old.line.fieldsAt(known);

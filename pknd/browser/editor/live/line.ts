@@ -13,7 +13,8 @@ import {
   MOST_STEPS,
 } from "./batches.ts";
 import { type Change, changesOf, stepsBetween } from "./changes.ts";
-import { type Rebased, rebase } from "./rebase.ts";
+import { leavingOut } from "./leaving-out.ts";
+import type { Rebased } from "./rebase.ts";
 import { bytesOf, sizeOf, split } from "./splitting.ts";
 import { type MergeNow, rebaseWithTables, type TableRun, type Tabs } from "./table-clashes.ts";
 
@@ -203,7 +204,7 @@ export class Line {
   }
 
   /** Replay the line without the batches of some tabs after a number, and perhaps without the pending ones. */
-  without(tabs: readonly { tab: string; after: number }[], dropsPending = false) {
+  without(tabs: readonly { tab: string; after: number }[], merge?: MergeNow, dropsPending = false) {
     const isUnwanted = (one: Entry) => tabs.some(({ tab, after }) => one.tab === tab && one.seq > after);
     const all = [...this.entries, ...(dropsPending ? [] : this.pending)];
     const first = all.findIndex(isUnwanted);
@@ -211,9 +212,8 @@ export class Line {
     for (const one of all) if (!isUnwanted(one)) Object.assign(fields, one.fields);
     if (first < 0) return { doc: dropsPending ? this.confirmed : this.doc, fields };
     const count = Math.min(first, this.entries.length);
-    // A run that the other side has without steps is left out, and the later ones are moved.
-    const empty = all.filter(isUnwanted).map(({ id }) => ({ id, steps: [] }));
-    return { doc: rebase(all.slice(count), empty, this.docAt(count)).doc, fields };
+    const unwanted = all.filter(isUnwanted).map(({ id }) => id);
+    return { doc: leavingOut(this.docAt(count), all.slice(count), unwanted, merge), fields };
   }
 
   docAt(count: number): Node {

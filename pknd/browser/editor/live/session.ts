@@ -10,7 +10,7 @@ import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
 import { Draft, type Start } from "./draft.ts";
 import { batchesOf, type Earlier, replayed, stagesOf } from "./earlier.ts";
 import { newName, type Update, updateOf } from "./line.ts";
-import type { MergeNow, Texts } from "./table-clashes.ts";
+import { afterMerges, answered, type MergeNow, Unmerged } from "./table-clashes.ts";
 
 const POINT_MS = 100;
 /** A cursor that rests is sent again, so that colleagues need not follow it through ever more batches. */
@@ -72,13 +72,6 @@ export interface Desk {
   failed(error: unknown): void;
   /** Ask the daemon for a text without its hidden comments. */
   shared(text: string): Promise<string>;
-}
-
-/** An act cannot go on before the daemon has merged these texts of a table. */
-class Unmerged extends Error {
-  constructor(readonly texts: Texts) {
-    super("a table waits for its merge");
-  }
 }
 
 const marksIn = (text: string) => text.split(/%%|<!--/).length - 1;
@@ -158,21 +151,24 @@ export class Session {
     return this.isBound && !!this.draft?.line.entries.length && !held.includes(this.draft.key);
   }
 
-  /** Write the draft without the unpublished batches of some tabs. */
-  without(typists: readonly Typist[]): Required<Fields> & { text: string } {
+  /** Write the draft without the unpublished batches of some tabs. Only with `merge` is it fit to publish. */
+  without(typists: readonly Typist[], merge?: MergeNow): Required<Fields> & { text: string } {
     const draft = this.draft as Draft;
-    const { doc, fields } = draft.line.without(typists);
+    const { doc, fields } = draft.line.without(typists, merge);
     return { ...fields, text: draft.textOf(doc, fields.title) };
   }
 
+  /** Do an act that needs tables merged. Meanwhile events go on. */
+  merging<T>(act: (merge: MergeNow) => T): Promise<T> {
+    return afterMerges((texts) => this.desk.merge(texts), act);
+  }
+
   /** Take the user's unpublished changes out of the draft, for all who are in it. */
-  takeBack(): void {
+  takeBack(merge: MergeNow): void {
     if (!this.draft) return;
     const { line } = this.draft;
-    const { doc, fields } = line.without(
-      this.typists.filter((one) => one.own),
-      true,
-    );
+    const own = this.typists.filter((one) => one.own);
+    const { doc, fields } = line.without(own, merge, true);
     const steps = stepsBetween(line.doc, doc);
     line.type(steps, fields);
     this.show(updateOf(steps));
@@ -204,11 +200,7 @@ export class Session {
   /** Do an act that may need a table merged. Until the daemon has answered, events wait, and the writer types on. */
   private withMerges(act: (merge: MergeNow) => void, merges = new Map<string, string>()): void {
     try {
-      act((texts) => {
-        const merged = texts.since === texts.theirs ? texts.mine : merges.get(JSON.stringify(texts));
-        if (merged === undefined) throw new Unmerged(texts);
-        return merged;
-      });
+      act((texts) => answered(merges, texts));
     } catch (error) {
       if (!(error instanceof Unmerged)) throw error;
       this.awaitedMerges++;

@@ -11,6 +11,33 @@ import { type Rebased, type Replacement, type Run, rebase } from "./rebase.ts";
 
 export type Texts = { mine: string; theirs: string; since: string };
 export type MergeNow = (texts: Texts) => string;
+export type Merge = (texts: Texts) => Promise<string>;
+
+/** An act cannot go on before the daemon has merged these texts of a table. */
+export class Unmerged extends Error {
+  constructor(readonly texts: Texts) {
+    super("a table waits for its merge");
+  }
+}
+
+/** Look a merge up among the daemon's answers. */
+export function answered(merges: ReadonlyMap<string, string>, texts: Texts): string {
+  const merged = texts.since === texts.theirs ? texts.mine : merges.get(JSON.stringify(texts));
+  if (merged === undefined) throw new Unmerged(texts);
+  return merged;
+}
+
+/** Repeat an act until the daemon has answered all its merges. */
+export async function afterMerges<T>(ask: Merge, act: (merge: MergeNow) => T): Promise<T> {
+  const merges = new Map<string, string>();
+  for (;;)
+    try {
+      return act((texts) => answered(merges, texts));
+    } catch (error) {
+      if (!(error instanceof Unmerged)) throw error;
+      merges.set(JSON.stringify(error.texts), await ask(error.texts));
+    }
+}
 
 /** A table before and after a step, as its writer saw it. */
 interface Edit {

@@ -142,9 +142,22 @@ function putBack(tr: Transaction, { at, words }: Loss, isAlone: boolean): void {
   }
 }
 
+function countRaggedTables(doc: Node): number {
+  let count = 0;
+  doc.descendants((node) => {
+    if (node.type !== schema.nodes.table) return !node.isTextblock;
+    if (node.children.some((row) => row.childCount !== node.child(0).childCount)) count++;
+    return false;
+  });
+  return count;
+}
+
 /** It must come before other plugins that append changes. */
 export const sparingUndo = new Plugin<Known>({
   key,
+  // The history knows no cell of a row or column that a colleague has added since. Values would change their heads.
+  filterTransaction: (tr) =>
+    !isHistoryTransaction(tr) || countRaggedTables(tr.doc) <= countRaggedTables(tr.before),
   state: {
     init: () => ({ ranges: [], losses: [], deletions: [] }),
     apply: (tr, known) => (tr.docChanged ? followed(known, tr) : known),

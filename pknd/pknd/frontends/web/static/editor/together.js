@@ -374,7 +374,7 @@ export class Together {
     const { session } = this;
     if (!session?.isBound) return false;
     if (session.hasPeers) {
-      session.takeBack();
+      await session.merging((merge) => session.takeBack(merge)).catch((error) => this.fail(error));
       await new Promise((done) => {
         this.waiting = () => done(null);
         setTimeout(done, session.isSettled ? 0 : SETTLE_MS);
@@ -542,8 +542,9 @@ export class Together {
   // The version must not count as having their batches, or their own drafts would end.
   /** @param {Built.Session} session @param {Built.Session["typists"]} absent */
   async leaveWithout(session, absent) {
+    const wanted = await session.merging((merge) => session.without(absent, merge));
     this.visual?.flush();
-    const [wanted, { clock }, mine] = [session.without(absent), session.note(), this.inputs.text.value];
+    const [{ clock }, mine] = [session.note(), this.inputs.text.value];
     const { text } = await this.post("merge", { mine, since: mine, theirs: wanted.text });
     this.loseSteps();
     for (const { tab, after } of absent) {
