@@ -283,6 +283,8 @@ test("a caret and a hidden comment move with their cell, and a deleted cell's ca
   settle(ann, ben);
   ben.at("leaft").run(deleteColumn);
   settle(ben, ann);
+  ben.at("Topics").type("!");
+  settle(ben, ann);
   ann.type("on");
   assert.match(ann.text(), /\|right%%secret%%\|\n\non\n\nThe end/);
 });
@@ -365,6 +367,22 @@ test("a change of columns is not undone once a colleague has added a row", () =>
     ann.run(undo);
     assert.equal(ann.text(), before);
   }
+});
+
+test("a conflict keeps its writers' names through a further merge", () => {
+  const [ann, ben] = pair();
+  ben.merge = conflict;
+  ann.at("left").run(deleteColumn);
+  settle(ann);
+  ben.at("left").type("1");
+  ben.pull();
+  const names = ben.line.doc.child(2).attrs.tabs;
+  assert.equal(names, `${ann.line.tab} ${ben.line.tab}`);
+  ann.at("right").type("2");
+  settle(ben);
+  ann.merge = ({ theirs }) => theirs.replace("right", "right2");
+  settle(ann, ben);
+  assert.equal(ben.line.doc.child(2).attrs.tabs, names);
 });
 
 test("hidden comments and unpublished files stay with their writer, and keep their places", () => {

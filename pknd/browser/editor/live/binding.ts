@@ -122,6 +122,10 @@ export class Binding {
       tr.setSelection(
         hasLostCell ? new GapCursor($head) : TextSelection.between(place(selection.anchor), $head, -1),
       );
+    } else if (selection instanceof GapCursor) {
+      // Its own mapping would put it into the nearest text.
+      const $head = tr.doc.resolve(moved(selection.head, -1));
+      if (!$head.parent.inlineContent) tr.setSelection(new GapCursor($head));
     }
     remoteDocs.add(tr.doc);
     this.isReceiving = true;

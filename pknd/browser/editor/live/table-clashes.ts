@@ -167,7 +167,10 @@ export function rebaseWithTables<T extends TableRun>(
     const edits = all.slice(all.findLastIndex(({ id }) => known.has(id)) + 1);
     const table = doc.slice(theirs.from, theirs.to).content;
     const cells = withWrittenCells(mergeEdits(edits, table, merge), [table, edits[edits.length - 1].after]);
-    const wanted = new Slice(withWriters(cells, Fragment.empty, [tabsOf(theirEdits), tabsOf(edits)]), 0, 0);
+    // A conflict that is merged again keeps its wordings in their order, and so their names.
+    const named = table.firstChild?.attrs.tabs?.split(" ");
+    const tabs: Tabs = named?.length === 2 ? named : [tabsOf(theirEdits), tabsOf(edits)];
+    const wanted = new Slice(withWriters(cells, Fragment.empty, tabs), 0, 0);
     for (const { step } of own.touches) replacements.set(step, () => null);
     replacements.set(last.step, (tr) => {
       const from = tr.mapping.map(theirs.from, 1);
