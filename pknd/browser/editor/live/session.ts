@@ -158,9 +158,13 @@ export class Session {
     return { ...fields, text: draft.textOf(doc, fields.title) };
   }
 
-  /** Do an act that needs tables merged. Meanwhile events go on. */
+  /** Do an act that needs tables merged. Meanwhile events wait, since one may begin another draft. */
   merging<T>(act: (merge: MergeNow) => T): Promise<T> {
-    return afterMerges((texts) => this.desk.merge(texts), act);
+    this.awaitedMerges++;
+    return afterMerges((texts) => this.desk.merge(texts), act).finally(() => {
+      this.awaitedMerges--;
+      this.release();
+    });
   }
 
   /** Take the user's unpublished changes out of the draft, for all who are in it. */

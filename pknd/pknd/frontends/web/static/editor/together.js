@@ -542,9 +542,14 @@ export class Together {
   // The version must not count as having their batches, or their own drafts would end.
   /** @param {Built.Session} session @param {Built.Session["typists"]} absent */
   async leaveWithout(session, absent) {
-    const wanted = await session.merging((merge) => session.without(absent, merge));
-    this.visual?.flush();
-    const [{ clock }, mine] = [session.note(), this.inputs.text.value];
+    const { wanted, clock, mine } = await session.merging((merge) => {
+      this.visual?.flush();
+      return {
+        wanted: session.without(absent, merge),
+        clock: session.note().clock,
+        mine: this.inputs.text.value,
+      };
+    });
     const { text } = await this.post("merge", { mine, since: mine, theirs: wanted.text });
     this.loseSteps();
     for (const { tab, after } of absent) {
