@@ -332,7 +332,7 @@ async def test_a_stamp_hides_no_scan_and_is_not_repeated(tmp_path: Path) -> None
 @pytest.mark.needs("release")
 def test_an_upgrade_offers_a_better_reading_once_and_a_member_gets_it(tmp_path: Path) -> None:
     picture_of(LETTER.format("shed"), (850, 280)).rotate(180).save(file := tmp_path / "turned.png")
-    (memo := tmp_path / "memo.amr").write_bytes(b"#!AMR\n" + bytes(range(99)))
+    (memo := tmp_path / "memo.aac").write_bytes(b"\xff\xf8" + bytes(range(99)))
     with running(old := ReleasedNode("Anna", tmp_path, "0.6.0")):
         old.pkn("team", "new", "aero")
         item = old.pkn("publish", str(file), "--to", "aero")["item"]
@@ -349,11 +349,11 @@ def test_an_upgrade_offers_a_better_reading_once_and_a_member_gets_it(tmp_path: 
         settle_nodes()
         status = anna.run("status")
         assert "may find more words in 1 file" in status.stdout + status.stderr
-        assert "upload it again" in anna.run("show", "memo.amr").stdout
+        assert "upload it again" in anna.run("show", "memo.aac").stdout
         assert anna.pkn("config", "recognise-again")["files"] == 1
         wait_for("the words", lambda: bool(olga.query('"shed will"', "--local")), seconds=SECONDS)
         assert olga.pkn("show", item)["document_text"].split() == LETTER.format("shed").split()
         assert anna.pkn("status")["recognition"]["offered"] == 0
         anna.pkn("config", "set", "recognise", "off")
-        anna.pkn("edit", "memo.amr", str(memo))
-        assert anna.pkn("show", "memo.amr")["media_type"] == "audio/amr"
+        anna.pkn("edit", "memo.aac", str(memo))
+        assert anna.pkn("show", "memo.aac")["media_type"] == "audio/aac"
