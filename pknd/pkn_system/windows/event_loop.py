@@ -5,7 +5,7 @@ import select
 import selectors
 import sys
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import batched
 
 assert sys.platform == "win32"
@@ -53,7 +53,7 @@ class _ManySocketsSelector(selectors.SelectSelector):
 
 
 def _select_ready(
-    keys: list[selectors.SelectorKey], seconds: float
+    keys: Sequence[selectors.SelectorKey], seconds: float
 ) -> Iterable[tuple[selectors.SelectorKey, int]]:
     readers = [key.fd for key in keys if key.events & selectors.EVENT_READ]
     writers = [key.fd for key in keys if key.events & selectors.EVENT_WRITE]

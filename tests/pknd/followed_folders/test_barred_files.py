@@ -9,7 +9,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.folders import PruneRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
-from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pknd.storage.store.records.items.own_trash import own_trash
 from tests.support.folders import PNG, imported, items, note, write
 from tests.support.following import Garden, following
@@ -162,6 +162,7 @@ async def test_an_edit_made_in_pkn_outlives_a_mark_and_an_emptied_trash(
             step
             async for step in ann.daemon.import_export.selections.retract(RetractRequest(from_trash=True))
         ]
+        assert isinstance(summary, RetractSummary)
         assert [item.title for item in summary.items] == ["Oak"]
         assert "'Loan' stays in the trash, since it has edits that its file lacks" in summary.warnings
         write(notes, {"Loan.md": note("Loan").replace("\n", "\n\nFrom the bank.\n", 1)})
@@ -171,6 +172,7 @@ async def test_an_edit_made_in_pkn_outlives_a_mark_and_an_emptied_trash(
             await service.publish(PublishRequest(path=str(notes / "Loan.md"), audience="trusted", widen=True))
         await settle()
         shown = await service.show(loan, fetch=False, timeout_s=0)
+        assert shown.text is not None
         assert "Paid 50." in shown.text and "From the bank." in shown.text and "<<<" not in shown.text
 
 
