@@ -166,7 +166,11 @@ class PknCommand(click.Command):
         """Description of what the command prints on stdout, for the help."""
         self.examples = tuple(examples)
         """Example command lines for the help. They can be run unchanged."""
+        # In a query, a word such as -nginx is no option.
+        has_short_names = not self.context_settings.get("ignore_unknown_options")
         for parameter in self.params:
+            if parameter.opts == ["--limit"] and has_short_names:
+                parameter.opts.insert(0, "-n")
             if not isinstance(parameter.type, click.types.BoolParamType):
                 parameter.callback = parameter.callback or _REFERENCE_RESOLVERS.get(parameter.name or "")
             if isinstance(parameter.type, click.Path):
@@ -183,9 +187,7 @@ class PknCommand(click.Command):
             help_text = 'Share a note although it opens with a line such as "Status: pending".'
             self.params.append(_meta_option(["--as-prose"], is_flag=True, help=help_text))
         self.params.append(_json_option())
-        self.params += _output_options(
-            has_short_names=not self.context_settings.get("ignore_unknown_options")
-        )
+        self.params += _output_options(has_short_names=has_short_names)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # click drops the `--`, which tells a word from an unknown option.

@@ -78,10 +78,9 @@ def usage_failure(error: click.UsageError, line: list[str] | None = None) -> Fai
         answer = guesses.answer(line, error.command_name, subcommands) if line else ""
         hint = answer if answer.endswith("?") else "; ".join(filter(None, (answer, hint)))
     elif isinstance(error, click.NoSuchOption) and error.ctx is not None:
+        # click would answer --all with --tag.
+        message = error.message.rstrip(".")
         hint = _advise_on_option(error.ctx, error.option_name) or hint
-        if guesses.look_up(error.ctx.command.name or "", error.option_name):
-            # click's similar options would lead away from the right command.
-            message = error.message.rstrip(".")
     elif line:
         extra_words = re.fullmatch(r"Got unexpected extra arguments? \((.*)\)", message)
         hint = guesses.answer(line, extra_words[1] if extra_words else "") or hint
@@ -94,6 +93,8 @@ def _advise_on_option(context: click.Context, option: str) -> str:
         return f"did you mean {' or '.join(meant_options)}?"
     if meant_command := guesses.look_up(context.command.name or "", option):
         return meant_command
+    if misspelt := guesses.find_misspelt(option, [name for name in names if name.startswith("--")]):
+        return f"did you mean {misspelt}?"
     if names.isdisjoint(("text", "value", "petname")):
         return ""
     return f"a text that begins with a hyphen goes after --, as in: {context.command_path} … -- {option}"

@@ -12,6 +12,10 @@ from pkn_cli.output.command_hints import mark_unbreakable, program_prefix
 from pkn_system import system
 
 ANY_WORD = "*"
+_MIN_LIKENESS = 0.8
+"""Share of common letters above which a word is a typo. Below it lie other words, as --name from --mine."""
+_MIN_CORRECTED_LENGTH = 4
+"""One more letter turns a shorter name into another word, as "cat" into "chat"."""
 _LISTS = "bookmarks follow join list log news peers people status tags"
 
 GUESSES = (
@@ -27,7 +31,7 @@ GUESSES = (
     ("pkn", "append", "pkn edit ITEM --append TEXT adds a line to a note"),
     ("pkn", "update change modify", "edit"),
     ("pkn", "reply respond", "pkn comment ITEM TEXT replies, and pkn answer answers a question"),
-    ("pkn", "send message dm", "pkn publish -m TEXT --to PERSON writes to one person"),
+    ("pkn", "send message dm chat", "pkn publish -m TEXT --to PERSON writes to one person"),
     ("pkn", "sign", "signoff sign"),
     ("pkn", "approve", "signoff approve"),
     ("pkn", "remind", "signoff remind"),
@@ -43,6 +47,7 @@ GUESSES = (
         "pkn trust PERSON NAME a friend, and pkn config set name NAME yourself",
     ),
     ("pkn", "readers", "pkn show ITEM names the readers of your item, and who has it"),
+    ("pkn", "backlinks", "pkn show ITEM lists the pages that link to an item"),
     ("pkn", "info", "pkn show describes an item, pkn people a person, and pkn status your daemon"),
     ("pkn", "read print display comments inspect", "show"),
     ("pkn", "download", "get"),
@@ -114,7 +119,7 @@ GUESSES = (
     ("trash", "undo undelete recover", "trash restore"),
     ("export", "html", "export site"),
     # Options that a command does not have, with those that it may have instead.
-    ("--", "-n --count --max --number", "--limit"),
+    ("--", "--count --max --number", "--limit"),
     ("--", "--message --body --comment", "--text --note"),
     ("--", "--public --private --trusted --audience", "--to"),
     ("--", "--format --columns --porcelain --template", "--fields"),
@@ -127,6 +132,8 @@ GUESSES = (
     ("edit", "--folder --before --after --first", "pkn move puts an item or a folder elsewhere"),
     ("edit", "--team", "pkn move FOLDER/ --team TEAM moves a team's folder"),
     ("edit", "--to --keep --others --signatures --yes -y", "pkn move ITEM --to AUDIENCE changes the readers"),
+    ("show open", "--web --browser", "pkn web ITEM opens an item in the browser"),
+    ("list", "--unread --new", "pkn news lists what you have not seen yet"),
     ("list", "--trash", "pkn trash list lists the items in the trash"),
     ("retract", "--trash", "pkn trash add ITEM puts an item into the trash"),
     ("retract", "--undo", "pkn trash restore ITEM brings an item back from the trash"),
@@ -173,12 +180,13 @@ def look_up(command: str, word: str) -> str:
     return ""
 
 
-def find_misspelt(word: str, names: Collection[str], min_likeness: float = 0.7) -> str:
+def find_misspelt(word: str, names: Collection[str]) -> str:
     """Return the name that a word is a misspelling of, or ""."""
     import difflib
 
     anagrams = [name for name in names if sorted(name) == sorted(word.lower())]
-    return next(iter(anagrams + difflib.get_close_matches(word, names, cutoff=min_likeness)), "")
+    long_names = [name for name in names if len(name.lstrip("-")) >= _MIN_CORRECTED_LENGTH]
+    return next(iter(anagrams + difflib.get_close_matches(word, long_names, cutoff=_MIN_LIKENESS)), "")
 
 
 def find_runnable(line: list[str]) -> list[str]:

@@ -124,7 +124,7 @@ def test_a_word_with_a_hyphen_is_an_exclusion_whatever_its_letters(
 def test_a_mistyped_option_of_query_is_not_taken_for_a_word(run: Run, daemon: FakeDaemon) -> None:
     result = run("query", "layer", "--lokal")
     assert result.exit_code == 2
-    assert "'--local'" in result.stderr
+    assert "did you mean --local?" in result.stderr
     assert daemon.asked == []
 
 
@@ -145,7 +145,7 @@ def test_an_exclusion_that_looks_like_an_option_is_told(run: Run, daemon: FakeDa
     daemon.stream("POST", "/v1/query", _result())
     result = run("query", "drag", "-l", "3")
     assert daemon.body()["query"] == "drag -l 3"
-    assert "-l excludes the word 'l'; did you mean --limit?" in result.stderr
+    assert "-l is no option here, and leaves out texts with 'l'; pkn query --help" in result.stderr
 
 
 def test_an_option_behind_the_words_is_not_suggested_in_its_own_place(run: Run, daemon: FakeDaemon) -> None:

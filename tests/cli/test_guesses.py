@@ -129,7 +129,14 @@ def test_a_guess_that_only_reads_is_run(line: str, meant: str, called: Called, r
         ("history Yard --diff", "pkn diff ITEM"),
         ("people show Ben", "did you mean pkn people Ben?"),
         ("status Kiln", "pkn show Kiln"),
-        ("list -n 3", "did you mean --limit?"),
+        ("list --max 3", "did you mean --limit?"),
+        ("list --limt 3", "did you mean --limit?"),
+        ("list --all", "no such option '--all'; see pkn list --help"),
+        ("list --name x", "no such option '--name'; see pkn list --help"),
+        ("list --unread", "pkn news"),
+        ("show Kiln --web", "pkn web ITEM"),
+        ("chat", "pkn publish -m TEXT --to PERSON"),
+        ("coat", "pkn help --all lists all commands"),
         ("comment Kiln -m Thanks a lot", "put all of it in quotes"),
         ("comment Kiln -x", "goes after --"),
         ("comment Kiln '-maybe later'", "goes after --"),
@@ -154,6 +161,12 @@ def test_another_guess_is_answered(line: str, answer: str, called: Called, run: 
 def test_m_takes_a_text(line: str, called: Called, run: Run) -> None:
     assert run(*line.split(), "-m", "-5 degrees").exit_code == 0
     assert {"-5 degrees", ("-5 degrees",)} & set(called[0][1].values())
+
+
+@pytest.mark.parametrize("line", ["list", "news", "tags", "who kilns", "trash list", "questions"])
+def test_n_is_the_limit(line: str, called: Called, run: Run) -> None:
+    assert run(*line.split(), "-n", "3").exit_code == 0
+    assert called[0][1]["limit"] == 3
 
 
 def test_a_number_after_n_is_searched_for_with_a_hint(run: Run) -> None:

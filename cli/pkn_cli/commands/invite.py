@@ -65,7 +65,7 @@ class _InviteGroup(DefaultGroup):
                 f"that looks like an invitation; to accept it: {typed('join {}', word)}", ctx
             )
         by_name = f"to invite a person of this name: {typed('invite --name {}', word)}"
-        if verb := find_misspelt(word, [*self.commands, "create", "delete", "revoke", "help"], 0.75):
+        if verb := find_misspelt(word, [*self.commands, "create", "delete", "revoke", "help"]):
             meant = f"invite {verb}" if verb in self.commands else look_up("invite", verb)
             raise click.UsageError(f"did you mean {typed(meant)}? Or, {by_name}", ctx)
         if word.casefold() in {team.name.casefold() for team in ctx.obj.client.call(CIRCLES).circles}:
