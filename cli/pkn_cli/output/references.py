@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.kinds import Trust
-from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
+from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK, short_reference
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.naming import Authored, PersonName, name_author, name_go_between
 
@@ -18,9 +18,6 @@ if TYPE_CHECKING:
 
 _ITEM_ID_PREFIX = "bafyrei"
 _PERSON_KEY_PREFIX = "did:key:z6Mk"
-# The daemon takes prefixes of 8 and more. Ten characters of base32 are 48 bits, less the 2 that belong to the
-# CID's header: among a million items two share them with a chance of 1 %.
-_ITEM_REF_CHARS = 10
 _PERSON_REF_CHARS = 10
 _DEVICE_REF_CHARS = 12
 _DISTANCE_LABELS = {1: "friend", 2: "friend's friend"}
@@ -35,9 +32,7 @@ _SHELL_SPECIAL_CHAR_PATTERN = re.compile(r"[\s'\"\\$`!*?\[\](){}<>|&;#~]")
 
 def item_ref(identifier: str) -> str:
     """Return the beginning of an item's id, as `pkn show` takes it."""
-    if not identifier.startswith(_ITEM_ID_PREFIX):
-        return sanitized(identifier)
-    return sanitized(identifier[len(_ITEM_ID_PREFIX) : len(_ITEM_ID_PREFIX) + _ITEM_REF_CHARS])
+    return sanitized(short_reference(identifier) if identifier.startswith(_ITEM_ID_PREFIX) else identifier)
 
 
 def short_ref(reference: str) -> str:

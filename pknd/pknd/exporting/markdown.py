@@ -12,6 +12,7 @@ from pkn_protocol.control.comments import Quote
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.references import short_reference
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.file_formats import suffix_of
 from pkn_protocol.pages.history import body_of
@@ -22,6 +23,7 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.removed_parts import Restorer
 from pkn_protocol.records.saved_pages import SavedPage
 from pknd.base.errors import DomainError
+from pknd.exporting.citations import Citations
 from pknd.exporting.contents import ContentFetcher
 from pknd.exporting.folder import ExportFolder, finish_or_abort
 from pknd.exporting.front_matter import format_date, render_front_matter
@@ -229,6 +231,7 @@ class MarkdownExport:
             item_by_link=item_by_link,
             resolve_link=partial(layout.resolve_link, path=exported.path),
         )
+        text = Citations(view, layout.items).add_to(db, text, item_by_link)
         fields = render_front_matter(
             cid_text(exported.item),
             _export_fields(exported, version, item, view),
@@ -322,7 +325,7 @@ def _can_link_by_path(db: sqlite3.Connection, version: StoredRecord, text: str, 
     A path shows the target's title. So a link by id must stay as it is if the target has fewer readers than
     the linking text.
     """
-    if cid_text(target) not in text:
+    if short_reference(cid_text(target)) not in text:
         return True
     readers = version.record.audience or PUBLIC
     return not any(

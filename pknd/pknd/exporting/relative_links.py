@@ -8,6 +8,7 @@ import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote, unquote
 
+from pkn_protocol.control.references import is_short_reference
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
@@ -100,11 +101,11 @@ def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple
         name, _, label = text[begin:end].replace("\\|", "|").partition("|")
         bar = "\\|" if is_in_table_cell else "|"
         _, hash_mark, fragment = name.partition("#")
-        label = label.replace("|", bar)
+        label = (label or (title if is_short_reference(name) else name)).replace("|", bar)
         return (
             begin,
             end,
-            f"{unquote(address).removesuffix(_MARKDOWN_SUFFIX)}{hash_mark}{fragment}{bar}{label or name}",
+            f"{unquote(address).removesuffix(_MARKDOWN_SUFFIX)}{hash_mark}{fragment}{bar}{label}",
         )
     if link.form is LinkForm.ID:
         if text[begin - 1 : begin] == "<" and text[end : end + 1] == ">":

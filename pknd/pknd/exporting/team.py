@@ -15,6 +15,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
+from pknd.exporting.citations import Citations
 from pknd.exporting.contents import ContentFetcher
 from pknd.exporting.file_names import PathAllocator, portable_name
 from pknd.exporting.folder import ExportFolder, finish_or_abort
@@ -168,6 +169,7 @@ class TeamExport:
             item_by_link=shared_text.item_by_link,
             resolve_link=partial(self._layout.resolve_link, path=exported.path),
         )
+        text = Citations(self._view, self._layout.items).add_to(db, text, shared_text.item_by_link)
         fields = render_front_matter(
             file.item, file.fields, author=shareable_name(self._view, exported.owner), links=extra_links
         )

@@ -9,6 +9,10 @@ FIRST_VERSION = f"{VERSION_MARK}1"
 
 That version's id is also the item's id, so without the suffix the id means the newest version.
 """
+SHORT_REFERENCE_CHARS = 10
+"""The characters of an id that lists show. They are 48 bits, so two of a million items rarely share them."""
+_ID_PREFIX = "bafyrei"
+_SHORT_REFERENCE = re.compile(rf"[a-h][a-z2-7]{{{SHORT_REFERENCE_CHARS - 1}}}")
 PAGE_PORT = 7868
 """The web interface's usual port. Links for colleagues use this port, even if the writer uses another."""
 ITEM_LINK = re.compile(
@@ -18,6 +22,15 @@ ITEM_LINK = re.compile(
 """The pattern of an item's address in anybody's web interface. Its groups are id, version and fragment."""
 _QUERY_OR_FRAGMENT = re.compile(r"[?#]\S*")
 _VERSIONED_REFERENCE = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re.DOTALL)
+
+
+def short_reference(item: str) -> str:
+    """Return the part of an item's id that lists show."""
+    return item.removeprefix(_ID_PREFIX)[:SHORT_REFERENCE_CHARS]
+
+
+def is_short_reference(text: str) -> bool:
+    return _SHORT_REFERENCE.fullmatch(text) is not None
 
 
 def item_link(item: str) -> str:

@@ -19,6 +19,7 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_system import presence
 from pknd.base.errors import DomainError
 from pknd.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
+from pknd.exporting.citations import Citations
 from pknd.exporting.contents import ContentFetcher
 from pknd.exporting.folder import ExportFolder, finish_or_abort
 from pknd.exporting.last_copies import LastCopyChecker
@@ -88,6 +89,7 @@ class SiteExport:
         self._items: dict[Cid, tuple[ExportedItem, Item]] = {}
         self._entries: dict[Cid, SiteEntry] = {}
         """The site's entries by item, newest first."""
+        self._citations = Citations(view, self._entries)
         self._backlinks: dict[Cid, list[SiteEntry]] = {}
         self._feed_entries: list[AtomEntry] = []
         self._notes: list[FileNote] = []
@@ -226,18 +228,16 @@ class SiteExport:
         cid = parse_cid(item_id)
         exported = self._items[cid][0]
         source_text = await self._write_or_read_content(cid, folder)
+        source_text, links = await self._env.store.read(
+            partial(self._read_links, exported=exported, text=source_text)
+        )
         html = (
             await renderer.render_text(source_text, exported.media_type, exported.title)
             if source_text
             else ""
         )
         html = prepend_notice(html, self._fetcher.version_warnings.get(exported.row, ""))
-        return RenderedText(
-            item_id,
-            exported.title,
-            html,
-            await self._env.store.read(partial(self._read_links, exported=exported, text=source_text)),
-        )
+        return RenderedText(item_id, exported.title, html, links)
 
     def _write_web_page(
         self, cid: Cid, rendered: RenderedText, folder: ExportFolder, web_pages: SiteRenderer
@@ -282,13 +282,16 @@ class SiteExport:
                 )
             )
 
-    def _read_links(self, db: sqlite3.Connection, exported: ExportedItem, text: str) -> Links:
+    def _read_links(self, db: sqlite3.Connection, exported: ExportedItem, text: str) -> tuple[str, Links]:
+        """Return the text with its citations, and its links."""
         version = get_by_rowid(db, exported.row)
         linked, targets = ((), {}) if version is None else links_in(db, version.record, text)
         if merged_item_text := self._fetcher.merged_texts.get(exported.row):
             linked, targets = merged_text_links(db, merged_item_text)
+        if exported.is_markdown:
+            text = self._citations.add_to(db, text, {href: parse_cid(item) for href, item in targets.items()})
         # The title of an item that is not in the site must not become the words of a link.
-        return Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
+        return text, Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
 
     def _sanitize_html(
         self, html: str, links: Links, site_root: str, broken_links: set[str] | None = None
@@ -301,7 +304,7 @@ class SiteExport:
 
         def resolve_item(href: str) -> Cid | None:
             cid = item_id_in_link(f"pkn:{links.find_item_id(href)}")
-            if broken_links is not None and cid not in self._entries:
+            if broken_links is not None and cid not in self._entries and cid not in self._citations.cited:
                 broken_links.add(href)
             return cid if cid in self._entries else None
 

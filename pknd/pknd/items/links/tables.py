@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.control.references import is_short_reference
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import write_body
 from pkn_protocol.records.cbor import encode_checked
@@ -278,7 +279,10 @@ def _inherited_targets(
         inherited |= {
             href: match.item
             for href, match in matches
-            if match and match.audience in (title_resolver.origin.audience, PUBLIC)
+            # The id of a stranger's item would tell the link's writer that this computer holds it.
+            if match
+            and match.audience in (title_resolver.origin.audience, PUBLIC)
+            and not is_short_reference(match.name)
         }
     return inherited
 

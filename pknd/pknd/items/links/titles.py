@@ -9,6 +9,7 @@ from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from pkn_protocol.control.references import is_short_reference
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
@@ -17,8 +18,13 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import hash_former_name, name_key, wanted_target
 from pkn_protocol.values import value_class
 from pknd.items.links.file_names import FOLDER_NOTE_NAMES
+from pknd.items.references import id_range
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.storage.store.records.items.audience_changes import earlier_items, replacement_of
+from pknd.storage.store.records.items.audience_changes import (
+    earlier_items,
+    replacement_in_range,
+    replacement_of,
+)
 from pknd.storage.store.records.items.distinct_versions import distinct_rows_sql
 from pknd.storage.store.records.items.item_names import (
     CURRENT_FOLDER,
@@ -32,6 +38,7 @@ from pknd.storage.store.records.visibility import (
     by_known_sql,
     no_feed_entry_sql,
     not_hidden_by_block_sql,
+    shown_head_sql,
     visible_sql,
 )
 from pknd.storage.store.rows import select_in
@@ -117,6 +124,11 @@ def name_in_link(href: str, folder: str = TOP) -> str:
     return posixpath.normpath(posixpath.join(folder, name if is_wiki else unquote(name)))
 
 
+def is_reference_link(href: str) -> bool:
+    """Tell whether a link may name an item by the reference that lists show, as in `[[bp4wiyefco]]`."""
+    return href.startswith("[[") and is_short_reference(name_in_link(href))
+
+
 def is_file_link(href: str) -> bool:
     """Tell whether a link names a picture or another attachment, judging by its suffix."""
     return _FILE_SUFFIX.search(name_in_link(href)) is not None
@@ -145,6 +157,8 @@ class TitleResolver:
         """Find the item that a link's title or path leads to, if any."""
         if not (name := name_in_link(href, self.origin.folder)):
             return None
+        if is_reference_link(href) and (match := self._find_by_reference(name)):
+            return match
         spellings = [_without_label(href), name] if href.startswith("[[") else [name, name_in_link(href)]
         spellings += [f"{name.rstrip('/')}/{index}" for index in FOLDER_NOTE_NAMES]
         first_key, *other_keys = dict.fromkeys(map(name_key, spellings))
@@ -152,6 +166,22 @@ class TitleResolver:
             return match
         self._check_names(other_keys)
         return next(filter(None, map(self.find_by_key, other_keys)), None)
+
+    def _find_by_reference(self, reference: str) -> NameMatch | None:
+        """Find the item whose id begins so. As with a whole id, it may be anybody's."""
+        self._lookup_count += 1
+        if self._lookup_count > _MAX_LOOKUPS_PER_TEXT:
+            return None
+        query = (
+            "SELECT item FROM record WHERE item BETWEEN ? AND ?"  # noqa: S608
+            f" AND {shown_head_sql()} AND {not_hidden_by_block_sql()} LIMIT 1"
+        )
+        low, high = id_range(reference)
+        row = self._db.execute(query, (low, high)).fetchone()
+        item = replacement_in_range(self._db, low, high) or (row and row[0])
+        if not item or (state := state_of(self._db, item)).creator is None:
+            return None
+        return NameMatch(item, state.creator, state.audience or PUBLIC, False, None, reference, True, False)
 
     def _check_names(self, keys: Iterable[str]) -> None:
         """Learn by one statement which names in these keys any item has. A dead link has about twenty."""
