@@ -7,12 +7,14 @@ from dataclasses import replace
 
 import pytest
 
+from pkn_protocol.control.backups import WORDS_CONFIRMED, OnlyHere, Safety
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.discovering import WHO, Expert, Experts, FarExpert
 from pkn_protocol.control.folders import FollowedFolder
 from pkn_protocol.control.people import Announcement, Peers, PeerState, Trust
 from pkn_protocol.control.query import QueryResult, Suggestion, describe_exclusions
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.status import Alert
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.control.work import FileNote
 from tests.cli.conftest import Run, Terminal
@@ -156,13 +158,38 @@ def test_follow_counts_kept_back_files_as_waiting(daemon: FakeDaemon, screen: Sc
     assert cells(run("follow").stdout.splitlines()[1])[4] == "1 held back"
 
 
-def test_status_leaves_technical_fields_to_a_pipe(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
-    daemon.on("GET", "/v1/status", STATUS)
-    shown = " ".join(screen("status"))
-    piped = run("status").stdout
-    assert "other computer" in shown
-    for word in ("records", "indexes", "process"):
-        assert word in piped and word not in shown
+def test_status_has_eight_rows_and_leaves_the_rest_to_all(
+    daemon: FakeDaemon, screen: Screen, run: Run
+) -> None:
+    status = replace(
+        STATUS,
+        listen=("192.168.1.4:7000",),
+        reach=Reachability("introduced", "reachable through Bea"),
+        online=("Bea", "Carla"),
+        safety=Safety(WORDS_CONFIRMED, None, OnlyHere(items=436)),
+        news=3,
+        to_read=1,
+    )
+    daemon.on("GET", "/v1/status", status)
+    rows = [cells(row) for row in screen("status")]
+    assert len(rows) == 8
+    assert ["connected", "Bea, Carla"] in rows
+    assert ["safety", "436 items are only on this computer, with no backup"] in rows
+    for details in (run("status").stdout, " ".join(screen("status", "--all"))):
+        assert all(word in details for word in ("records", "indexes", "process", "disk space"))
+
+
+def test_alerts_that_ask_for_one_act_share_a_row(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
+    alerts = (
+        Alert("clock", "the clock is wrong", "correct it"),
+        Alert("folder-conflict", "a.md has a conflict", "see pkn follow"),
+        Alert("folder-narrowed", "b.md stays private", hint="see pkn follow"),
+    )
+    daemon.on("GET", "/v1/status", replace(STATUS, alerts=alerts))
+    shown = screen("status")
+    assert "a.md has a conflict; b.md stays private" in shown and "the clock is wrong" in shown
+    assert "".join(shown).count("see pkn follow") == 1
+    assert all(f"{alert.code}: {alert.text}" in run("status").stdout for alert in alerts)
 
 
 @pytest.mark.parametrize(

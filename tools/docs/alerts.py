@@ -12,6 +12,7 @@ _HEAD = """# Alerts
 
 An alert is a condition that needs your attention. `pkn status` and the browser show the most urgent ones
 first, in the order of the sections below. `pkn doctor` also finds those that take a slow check.
+Alerts that ask for the same act share a row, except in `pkn status --all`, which shows each code.
 
 For monitoring, read `alerts` in `pkn status --json`. Each alert's `code` stays the same in later releases,
 which may add codes. An alert with `next` is a fault, and makes `pkn doctor` exit with 1. One without it

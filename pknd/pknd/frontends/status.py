@@ -157,6 +157,7 @@ class StatusReport(AlertList):
             items=totals.items,
             authors=totals.authors,
             peers_online=len(self._network.channel.connections),
+            online=self._name_connected_people(),
             listen=network_status.listen if network_status else self._network.directory.listen_addresses(),
             author_secret_on_disk=await self._items.identity.has_secret_on_disk(),
             own_bytes=used_bytes.own,
@@ -201,6 +202,11 @@ class StatusReport(AlertList):
             home_parts=home_parts,
             safety=None if self._env.store.is_damaged else await self._storage.safety.state(),
         )
+
+    def _name_connected_people(self) -> tuple[str, ...]:
+        view = self._people.view
+        people = sorted(self._people.online(), key=lambda person: view.name(person)[::-1])
+        return tuple(map(view.peer_label, people))
 
 
 def _memory_bytes() -> int | None:

@@ -23,6 +23,7 @@ SAME_DISK = "same-disk"
 CLOUD_FOLDER = "cloud-folder"
 DOWNLOAD = "download"
 MEMORY = "memory"
+_LOCAL_PLACES = (SAME_DISK, MEMORY, DOWNLOAD)
 _CAUTION_BY_PLACE = {
     SAME_DISK: "it is on the same disk as your notes, and would be lost with them",
     MEMORY: "it is in memory or other temporary storage, and will not last",
@@ -77,6 +78,24 @@ class Safety:
     """Whether something is only on this computer, and no backup of the last week may exist elsewhere."""
     is_copied_by_user: bool = False
     """Whether the user has said that they copy their backups elsewhere, which pkn cannot check."""
+    is_failing: bool = False
+    """Internal: whether nightly backups fail, wait for a review, or have long not passed their check."""
+
+
+def describe_safety(safety: Safety, format_time: Callable[[int], str]) -> str:
+    """Say the most urgent part of the state. A colleague's copy is no backup, so it never says "safe"."""
+    backup = safety.backup
+    verb = "is" if safety.only_here.total == 1 else "are"
+    only_here = f"{describe_only_here(safety)} {verb} only on this computer" if safety.only_here.total else ""
+    if safety.is_failing:
+        return "your nightly backups need attention"
+    if backup is None:
+        return f"{only_here}, with no backup" if only_here else "you have no backup yet"
+    if backup.place in _LOCAL_PLACES and not safety.is_copied_by_user:
+        return f"your backup is {'in memory' if backup.place == MEMORY else 'on this disk'} only"
+    if safety.words != WORDS_CONFIRMED:
+        return "your recovery words are not confirmed yet"
+    return "; ".join(filter(None, (f"last backup: {format_time(backup.time)}", only_here)))
 
 
 def describe_words(safety: Safety) -> str:
@@ -90,7 +109,7 @@ def describe_backup(safety: Safety, format_time: Callable[[int], str]) -> str:
         return "pkn knows of no complete backup"
     text = f"{format_time(backup.time)}, checked and complete"
     caution = _CAUTION_BY_PLACE.get(backup.place)
-    if safety.is_copied_by_user and backup.place in (SAME_DISK, MEMORY, DOWNLOAD):
+    if safety.is_copied_by_user and backup.place in _LOCAL_PLACES:
         caution = "you copy it elsewhere yourself"
     return f"{text}; {caution}" if caution else text
 

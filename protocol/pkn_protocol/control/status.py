@@ -280,6 +280,8 @@ class Status:
     old_file_bytes: int = 0
     """The size of the earlier versions of the user's files. It is a part of `own_bytes`."""
     copying: tuple[Copying, ...] = ()
+    online: tuple[str, ...] = ()
+    """Internal: the names of the connected people, those whom the user knows first."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -140,7 +140,7 @@ def test_the_view_of_backups_follows_a_download_and_a_nightly_one(chromium: Brow
         with page.expect_download():
             page.get_by_role("button", name="Download a backup").click()
         expect(state).not_to_contain_text("no complete backup")
-        expect(page.locator("#sidebar")).not_to_contain_text("No backup")
+        expect(page.locator("#sidebar")).not_to_contain_text("no backup")
         (tmp_path / "backups").mkdir()
         page.get_by_label("Folder for nightly backups").fill(str(tmp_path / "backups"))
         page.get_by_role("button", name="Set the folder").click()
@@ -159,7 +159,7 @@ def test_the_view_of_backups_follows_the_command(chromium: Browser, tmp_path: Pa
             expect(state).to_contain_text("no complete backup")
             anna.pkn("backup", str(tmp_path / "pkn.backup"))
             expect(state).not_to_contain_text("no complete backup")
-            expect(page.locator("#sidebar")).not_to_contain_text("No backup")
+            expect(page.locator("#sidebar")).not_to_contain_text("no backup")
 
 
 def test_a_block_takes_his_titles_from_an_open_page(chromium: Browser, tmp_path: Path) -> None:

@@ -104,12 +104,12 @@ def test_a_colleague_with_the_defaults_comes_back(chromium: Browser, tmp_path: P
         assert her.take_clicks() == 4
 
         her.press("works", within="#sidebar")
-        her.sees("Backup: ", within="#sidebar")
+        her.sees("Last backup: ", within="#sidebar")
         expect(page.locator("[data-alert=safety]")).to_have_count(0)
         before = state_of(bea)
         assert all(is_here for *_, is_here in before["items"].values())
         bea.pkn("retract", diary, "--yes")
-        her.press("Backup: ", within="#sidebar")
+        her.press("Last backup: ", within="#sidebar")
         page.locator("[name=secret]").fill(paper)
         her.press("Check the backup")
         her.sees("is whole")

@@ -55,7 +55,7 @@ async def test_one_notice_leads_to_the_words_and_a_folder(
     assert await home_notices(browser) == []
     await write(anna, "Diary", "private")
     assert await home_notices(browser) == ["safety"]
-    assert "No backup · some of your work has no known copy" in (await browser.get("/drafts"))[1]
+    assert "1 item is only on this computer, with no backup" in (await browser.get("/drafts"))[1]
     assert not [alert for alert in await anna.daemon.frontends.report.alerts(thorough=True) if alert.next]
     await browser.send("/backup/later")
     assert "safety" not in await home_notices(browser)
@@ -112,7 +112,7 @@ async def test_a_backup_on_this_disk_ends_the_notice_only_if_she_copies_it(anna,
     await until_so("the backup", lambda: has_backup(anna), True)
     assert (await safety(anna)).only_here.items == 1 and await home_notices(browser) == ["safety"]
     home = (await browser.get("/"))[1]
-    assert "Backup on this disk only" in home and "I copy it elsewhere myself" in home
+    assert "Your backup is on this disk only" in home and "I copy it elsewhere myself" in home
     await browser.send("/backup/later", copied="true")
     anna.pass_time(60 * DAY)
     assert not (await safety(anna)).is_at_risk

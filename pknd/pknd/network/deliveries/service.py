@@ -25,7 +25,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import Alert
 from pkn_protocol.readership_words import not_trusted_yet
-from pkn_protocol.records.circles import circle_of_one, only_member
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Comment
 from pknd.base.errors import DomainError
@@ -49,7 +49,6 @@ from pknd.storage.store.records.sync.deliveries import (
     has_content_under,
     has_undelivered,
     linked_files,
-    pending_stage,
 )
 from pknd.storage.store.records.sync.left_records import (
     friends_without_key,
@@ -58,13 +57,10 @@ from pknd.storage.store.records.sync.left_records import (
     readers_with_parcels,
 )
 from pknd.storage.store.records.sync.marks import trust_shown
-from pknd.storage.store.social.circle_members import member_changes_after
 from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import devices_of, untrust_times
 from pknd.storage.store.store import Store
 
-SAFE = "safe"
-FAILING = "failing"
 STAGE_NAMES: Mapping[int, str] = {
     DeliveryStage.LOCAL: LOCAL,
     DeliveryStage.OWN_DEVICES: OWN_DEVICES,
@@ -158,7 +154,6 @@ class MailboxAccess(Protocol):
     """The part of this machine's mailboxes that delivery reports need."""
 
     async def flush(self, circle: str | None = None) -> None: ...
-    def list_problems(self) -> list[str]: ...
     def explain_obstacle(self, audience: str, *, is_posted: bool = False) -> str | None: ...
 
 
@@ -241,26 +236,6 @@ class Deliveries:
             return []
         text = f"your newest notes were not fetched by {view.join_names(stalled)}, though you are connected"
         return [AlertKind.NOT_FETCHED.note(text, since=min(stalled.values()))]
-
-    async def stage_in_teams(self) -> str | None:
-        """Return the delivery stage of the user's records for teams, SAFE, FAILING, or None if unknown.
-
-        Every web view calls this, so it does not count records.
-        """
-        if self._store.is_damaged:
-            return None
-        if self._mailboxes.list_problems():
-            return FAILING
-        view = self._people.view
-        # An answer in a team may bring a note for one colleague.
-        colleagues = {person for people in view.colleagues.values() for person in people} - view.blocked
-        audiences = [*view.circles, *map(circle_of_one, colleagues)]
-        stage = await self._store.read(lambda db: pending_stage(db, audiences))
-        if stage is not None:
-            return STAGE_NAMES.get(stage)
-        if await self._may_depend_on_former_member():
-            return None
-        return SAFE
 
     async def last_heard(self) -> tuple[LastHeard, ...]:
         """Return the most recently seen colleague of each team in which no colleague is online."""
@@ -396,24 +371,6 @@ class Deliveries:
             return None
 
         return await self._store.read(read_status)
-
-    async def _may_depend_on_former_member(self) -> bool:
-        """Tell whether a team has been silent since it lost a member, who may have given the only receipt."""
-        view = self._people.view
-        offline_teams = self._offline_teams(view)
-        if not any(view.circles[team].former for team in offline_teams):
-            return False
-
-        def is_silent_since_departure(db: sqlite3.Connection) -> bool:
-            last_seen = last_heard_times(db)
-            for change in member_changes_after(db, 0):
-                if change.circle not in offline_teams or change.is_member:
-                    continue
-                if all(last_seen.get(person, 0) < change.time for person in offline_teams[change.circle]):
-                    return True
-            return False
-
-        return await self._store.read(is_silent_since_departure)
 
     def _offline_teams(self, view: PeopleView) -> dict[str, Collection[AuthorId]]:
         """Return the teams in which no colleague is connected, each with its colleagues."""

@@ -12,6 +12,7 @@ from pkn_protocol.control.backups import (
     WORDS_SHOWN,
     WORDS_UNKNOWN,
     WORDS_UNSEEN,
+    CheckedBackup,
     CheckWordsRequest,
     OnlyHere,
     Safety,
@@ -89,10 +90,9 @@ class SafetyReport:
         self._env.store.changes.notify(Topic.BACKUPS)
         return await self.state()
 
-    def do_backups_need_attention(self, safety: Safety) -> bool:
-        """Tell whether nightly backups fail, wait for a review, or have long not passed their check."""
+    def _are_backups_failing(self, last_passed: CheckedBackup | None) -> bool:
         nightly = self.nightly
-        is_old = safety.backup is not None and self._env.now() - safety.backup.time > MAX_AGE_MS
+        is_old = last_passed is not None and self._env.now() - last_passed.time > MAX_AGE_MS
         return nightly.folder is not None and (nightly.error is not None or nightly.awaits_review or is_old)
 
     async def check_words(self, request: CheckWordsRequest) -> Safety:
@@ -180,6 +180,7 @@ class SafetyReport:
             is_at_risk=lacks_words or needs_copy,
             needs_copy=needs_copy,
             is_copied_by_user=is_copied_by_user,
+            is_failing=self._are_backups_failing(last_backup.passed),
         )
 
     def _count_items(self, db: sqlite3.Connection, last_backup: LastBackup) -> int:

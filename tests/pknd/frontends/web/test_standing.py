@@ -97,7 +97,7 @@ async def test_a_section_says_who_removed_its_former_member(tmp_path: Path) -> N
             assert "restricted section of" in page and "Anna removed you" in page
 
 
-async def test_copies_are_safe_only_once_a_colleague_has_them(tmp_path: Path) -> None:
+async def test_the_sidebar_counts_a_page_until_a_colleague_has_it(tmp_path: Path) -> None:
     async with open_office(tmp_path) as office:
         anna, bruno, chiara, _ = office.people
         await office.stop(bruno, chiara)
@@ -105,24 +105,12 @@ async def test_copies_are_safe_only_once_a_colleague_has_them(tmp_path: Path) ->
         await settle()
         async with browser_of(anna.daemon) as browser:
             _, page = await browser.get("/drafts")
-            assert "may still be on their way" in page and "team pages safe" not in page
+            assert "1 item is only on this computer, with no backup" in page
             await office.start(bruno)
             await meet(anna, bruno)
             await settle(seconds=10)
-            assert "team pages safe" in (await browser.get(part_of(page, "places").attrib["data-again"]))[1]
-            await circles(anna).remove("aero", CircleRequest((key(bruno),)))
-            await settle()
-            assert "team pages safe" not in (await browser.get("/drafts"))[1], "only the leaver had the rota"
-            await office.start(chiara)
-            await meet(anna, chiara)
-            await settle(seconds=10)
-            await office.stop(chiara)
-            await settle()
-            assert "team pages safe" in (await browser.get("/drafts"))[1]
-            # As after a repair, or for a page from another computer of hers.
-            await write(anna, "Menu", "aero")
-            await anna.env.store.write(lambda db: db.execute("UPDATE undelivered SET stage = 0").rowcount)
-            assert "team pages safe" not in (await browser.get("/drafts"))[1]
+            _, sidebar = await browser.get(part_of(page, "places").attrib["data-again"])
+            assert "You have no backup yet" in sidebar and "only on this computer" not in sidebar
 
 
 async def test_a_firewall_matters_only_on_a_network(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -99,7 +99,6 @@ async def test_a_half_synced_file_stays_and_is_read_once_it_is_whole(tmp_path: P
             "mailbox-damaged" in await alerts(daemon)
             and pack.name in daemon.network.mailboxes.list_problems()[0]
         )
-        assert await daemon.network.deliveries.stage_in_teams() == "failing"
     team.skip(hours=25)
     pack.write_bytes(whole)
     async with awake(bruno):
@@ -168,11 +167,11 @@ async def test_placeholders_count_against_the_mailbox_over_a_restart(tmp_path: P
             assert await alerts(daemon) == ["mailbox-failing"]
             async with browser_of(daemon) as browser:
                 shown = (await browser.get(FORM))[1]
-            assert "check the mailbox" in shown and "1 file cannot be read" in shown
+            assert "1 file cannot be read" in shown
         team.skip(hours=2)
     placeholder.rename(pack)
     async with awake(bruno) as daemon:
-        assert readable(bruno) == {"Handbook"} and await daemon.network.deliveries.stage_in_teams() == "safe"
+        assert readable(bruno) == {"Handbook"} and await alerts(daemon) == []
         with patch.object(FolderPlace, "read", return_value=None):
             await refused(daemon.network.mailboxes.use(CIRCLE, str(team.drive)), "unreachable")
 

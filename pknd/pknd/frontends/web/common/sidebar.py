@@ -12,6 +12,7 @@ from cachetools import LRUCache
 from markupsafe import Markup
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.control.backups import describe_safety
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.shelf import Shelved
 from pkn_protocol.records.ids import did_key, parse_cid
@@ -21,6 +22,7 @@ from pknd.base.errors import DomainError
 from pknd.frontends.control.replies import explain_error
 from pknd.frontends.web.common.events import send_changes
 from pknd.frontends.web.common.trees import SIDEBAR_ROWS, TreeRoot, TreeView
+from pknd.frontends.web.common.words import format_relative_time
 from pknd.frontends.web.context import (
     CONTEXT,
     COOKIE,
@@ -259,12 +261,9 @@ async def _render_sidebar(
     default_branch = [(TreeRoot(team.name), TOP) for team in teams[:1]]
     branch = list(levels) or (default_branch if open_folders.branch is None else open_folders.branch)
     favourites: list[Shelved] = []
-    delivery_stage = None
     safety = None
     lists_in_use = ListsInUse()
     try:
-        if any(context.social.people.view.colleagues.values()):
-            delivery_stage = await context.network.deliveries.stage_in_teams()
         safety = request.get(SAFETY) or await context.services.safety.state()
         lists_in_use = await context.items.collections.used_lists()
         favourites = await context.items.shelf.favourites()
@@ -298,9 +297,7 @@ async def _render_sidebar(
         connections=sorted((view.name(person)[0], did_key(person)) for person in view.team_of_two_people),
         favourites=favourites,
         online=_count_online_people(context),
-        copies=delivery_stage,
-        safety=safety,
-        are_backups_failing=safety is not None and context.services.safety.do_backups_need_attention(safety),
+        safety=safety and describe_safety(safety, lambda time: format_relative_time(time, context.now())),
         used=lists_in_use,
         root_of=TreeRoot,
     )

@@ -5,7 +5,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
-from pkn_protocol.alerts import AlertKind, Urgency, urgency_of, without_problems
+from pkn_protocol.alerts import AlertKind, Urgency, one_per_act, urgency_of, without_problems
 from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.circles import FRIENDS_QUESTION, TEAM_LEARNS_FRIENDS
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
@@ -48,7 +48,7 @@ def fault_notices(
     notices = [PageNotice("problem", Urgency.BROKEN, as_sentence(problem)) for problem in problems]
     if is_removed:
         notices.append(_removal_notice())
-    return notices + [alert_notice(alert, back) for alert in without_problems(alerts)]
+    return notices + [alert_notice(alert, back) for alert in one_per_act(without_problems(alerts))]
 
 
 def delivery_notice(

@@ -129,20 +129,18 @@ def _mailbox_notices(mailbox: Mailbox) -> Iterator[PageNotice]:
 
 
 def _decision_notices(circle: Circle) -> Iterator[PageNotice]:
-    def notice(kind: AlertKind, text: str) -> PageNotice:
+    """Say in one notice what an admin must decide under Members, the most urgent first."""
+    cases = (
+        (circle.surplus, AlertKind.CIRCLE_SURPLUS, "A link admitted too many people."),
+        (circle.returning, AlertKind.CIRCLE_RETURN, "A former member asks to come back."),
+        (circle.guests and not circle.returning, AlertKind.CIRCLE_RETURN, "A guest asks to join."),
+        (circle.voided, AlertKind.CIRCLE_VOIDED, "Some people are out."),
+        (circle.work and circle.work.withheld, AlertKind.CIRCLE_WITHHELD, "Late changes wait."),
+    )
+    if due := [(kind, text) for is_due, kind, text in cases if is_due]:
+        kind = due[0][0]
         link = StepLink("Decide", _team_address("people", circle.name))
-        return PageNotice(kind.code, kind.urgency, text, link=link)
-
-    if circle.returning:
-        yield notice(AlertKind.CIRCLE_RETURN, "A former member asks to come back.")
-    elif circle.guests:
-        yield notice(AlertKind.CIRCLE_RETURN, "A guest asks to join.")
-    if circle.surplus:
-        yield notice(AlertKind.CIRCLE_SURPLUS, "A link admitted too many people.")
-    if circle.voided:
-        yield notice(AlertKind.CIRCLE_VOIDED, "Some people are out.")
-    if circle.work and circle.work.withheld:
-        yield notice(AlertKind.CIRCLE_WITHHELD, "Late changes wait.")
+        yield PageNotice(kind.code, kind.urgency, " ".join(text for _, text in due), link=link)
 
 
 async def _delivery_notices(
