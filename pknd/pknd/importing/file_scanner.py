@@ -248,9 +248,10 @@ class FileScanner:
         scan = self._scan
         source, export_match = self.matcher.match(db, files, read, has_any_source=has_any_source)
         source = source or self._trashed_sources.get(read.file.path)
-        if copy is not None and source is not None and source.item == copy.protected_item:
-            source = None
-        if source is not None and scan.requested_audience and read.file.path in scan.named_paths:
+        if copy is not None:
+            # Its readers are limited, so the readers that the user names choose no other item for it.
+            source = None if source is None or source.item == copy.protected_item else source
+        elif source is not None and scan.requested_audience and read.file.path in scan.named_paths:
             source = self._choose_copy(db, read, source)
         if source is not None and is_mail_file(read.parsed):
             source = self._mails.keep_as_shared(db, read, source)
