@@ -1,27 +1,29 @@
 """Whole loads of a view in Chromium, beside MediaWiki's.
 
 A figure is the CPU time of the main thread, from a blank page until the view's scripts rest. Caches are warm.
+Each wiki has a lasting profile, as its users do, since only that keeps Chromium's compiled scripts.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
+from tempfile import TemporaryDirectory
 
-from playwright.sync_api import Browser, Page
+from playwright.sync_api import BrowserType, Page, sync_playwright
 
 from bench.clicks import VIEWPORT, main_thread_clock
 from bench.report import Figure, median_of
 from bench.sizes import sized
 from bench.visitor import Visitor
-from tests.support.chromium import PROGRAM, launched
+from tests.support.chromium import PROGRAM, launch_flags
 
-_WARMING, _LOADS = sized((1, 1), (3, 9), (3, 25))
+_WARMING, _LOADS = sized((1, 1), (4, 9), (4, 25))
 _REST_MS = 400
 
 
 def measure(visitors: Sequence[Visitor], views: Mapping[str, Sequence[str]]) -> Iterator[Figure]:
     """Load each view in turn. It has one path for each visitor: pkn's, and perhaps MediaWiki's."""
-    with launched(PROGRAM) as browser, ExitStack() as stack:
-        loaders = [_make_loader(stack, browser, visitor) for visitor in visitors]
+    with sync_playwright() as playwright, ExitStack() as stack:
+        loaders = [_make_loader(stack, playwright.chromium, visitor) for visitor in visitors]
         for name, paths in views.items():
             turns = [
                 [load(path) for load, path in zip(loaders, paths, strict=True)]
@@ -31,8 +33,13 @@ def measure(visitors: Sequence[Visitor], views: Mapping[str, Sequence[str]]) -> 
             yield median_of(f"Chromium loading {name}", own, "ms", "MediaWiki", *others)
 
 
-def _make_loader(stack: ExitStack, browser: Browser, visitor: Visitor) -> Callable[[str], float]:
-    context = stack.enter_context(closing(browser.new_context(viewport=VIEWPORT)))
+def _make_loader(stack: ExitStack, chromium: BrowserType, visitor: Visitor) -> Callable[[str], float]:
+    profile = stack.enter_context(TemporaryDirectory(prefix="pkn-bench-"))
+    context = stack.enter_context(
+        chromium.launch_persistent_context(
+            profile, executable_path=PROGRAM, args=launch_flags(), viewport=VIEWPORT
+        )
+    )
     context.add_cookies(
         [
             {"name": cookie.name, "value": cookie.value or "", "url": visitor.site}

@@ -7,11 +7,22 @@ import sqlite3
 import time
 from pathlib import Path
 
+_VECTOR_FLAGS = ("sse4", "avx", "amx", "fma", "asimd", "sve")
+"""The starts of the names of the instruction sets on which the models' speed depends."""
+
 
 def facts() -> dict[str, object]:
     """`load`: processes that wanted a processor in the last minute."""
+    cpu = _read_cpu_info()
     return {
-        "processor": _processor(),
+        "processor": cpu.get("model name", platform.processor()),
+        # Virtual machines of different generations give the same name.
+        "processor_model": "/".join(cpu.get(field, "?") for field in ("cpu family", "model", "stepping")),
+        "vector_flags": [
+            flag
+            for flag in cpu.get("flags", cpu.get("Features", "")).split()
+            if flag.startswith(_VECTOR_FLAGS)
+        ],
         "processors": os.cpu_count(),
         "load": os.getloadavg()[0],
         "when": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
@@ -22,12 +33,12 @@ def facts() -> dict[str, object]:
     }
 
 
-def _processor() -> str:
-    """What the processor calls itself, where the system tells."""
+def _read_cpu_info() -> dict[str, str]:
+    """Read what Linux says about the processor. Other systems give nothing."""
     about = Path("/proc/cpuinfo")
     lines = about.read_text(encoding="utf-8").splitlines() if about.exists() else []
-    names = (line.partition(":")[2].strip() for line in lines if line.startswith("model name"))
-    return next(names, platform.processor())
+    fields = (line.partition(":") for line in lines)
+    return {name.strip(): value.strip() for name, _, value in fields}
 
 
 def free_port() -> int:

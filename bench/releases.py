@@ -1,13 +1,13 @@
-"""Start, a query, idle memory, import and joining, beside the newest release from git's history.
+"""Start, a query, idle memory, saving, import and joining, beside the newest release from git's history.
 
 The two programs take turns at each act, so that both meet the same speed of the machine. A round gives one
 pair of values for each figure. It begins with new processes, since one process may be faster than another all
 its life. Times are CPU times of the daemon and its children.
 
-In each of 30 rounds both daemons start afresh, answer 15 new questions, and import 200 further notes, so
-their homes grow from 1,000 to 7,000 notes. Memory is taken after the questions. The times of questions and
-imports last until the daemon rests. In 30 further rounds a new home joins a team with 1,000 notes, whose host
-runs the same release. That time is the newcomer's, until it rests.
+In each of 30 rounds both daemons start afresh, answer 15 new questions, save a note five times, and import
+200 further notes, so their homes grow from 1,000 to 7,000 notes. Memory is taken after the questions. The
+times of questions, saves and imports last until the daemon rests. In 30 further rounds a new home joins a
+team with 1,000 notes, whose host runs the same release. That time is the newcomer's, until it rests.
 
 A row has the median of the rounds' ratios, which need not be the quotient of the two medians beside it. In
 brackets stands its 95 % confidence interval, by the sign test: this program costs at most 3 % more if the
@@ -29,6 +29,7 @@ from bench.documents import notes, questions, write_folder
 from bench.report import Figure, Skipped, paired_median_of
 from bench.sizes import sized
 from pkn_protocol.control.invitations import JOIN, JoinRequest
+from pkn_protocol.control.items import EDIT, EditRequest
 from tests.support.harness import Node, running, wait_for
 from tests.support.released import NEWEST_RELEASE, ReleasedNode, why_no_release
 
@@ -37,6 +38,7 @@ _ROUNDS = sized(2, 30, 100)
 _FIRST_NOTES = sized(20, 1000, 1000)
 _NOTES_A_ROUND = sized(10, 200, 200)
 _QUERIES_A_ROUND = sized(2, 15, 15)
+_SAVES_A_ROUND = 5
 _REST_SECONDS = 0.7
 """Longer than the half second for which the daemon puts off work after a write."""
 _REST_AFTER_QUERY_SECONDS = 0.02
@@ -46,6 +48,7 @@ _REST_AFTER_JOIN_SECONDS = 2.0
 _START = "start, until the first answer", "s"
 _QUERY = "a query", "ms"
 _MEMORY = "idle memory", "MiB"
+_SAVING = "saving an edit", "ms"
 _IMPORT = f"importing {_NOTES_A_ROUND:,} notes", "s"
 _JOINING = f"joining a team with {_FIRST_NOTES:,} notes", "s"
 Samples = dict[tuple[str, str], list[float]]
@@ -102,6 +105,11 @@ def _measure_round(
             yield node, _QUERY, 1000 * seconds[node] / _QUERIES_A_ROUND
             yield node, _MEMORY, resident_mib(node)
         for node in turns:
+            note = node.publish(f"# Diary\n\n{' '.join(asked)}\n")
+            cpu.wait_for_rest(pid_of(node), pause=_REST_SECONDS)
+            saving = partial(_save_edits, note, asked)
+            yield node, _SAVING, 1000 * _cpu_seconds(saving, node, _REST_SECONDS) / _SAVES_A_ROUND
+        for node in turns:
             yield (
                 node,
                 _IMPORT,
@@ -139,6 +147,12 @@ def _join(link: str, node: Node) -> None:
     client_of(node).call(JOIN, JoinRequest(link))
     query = "SELECT count(*) FROM whole_document"
     wait_for("all texts", lambda: node.asked_of_disk(query)[0][0] >= _FIRST_NOTES)
+
+
+def _save_edits(note: str, lines: Sequence[str], node: Node) -> None:
+    for number in range(_SAVES_A_ROUND):
+        text = "\n\n".join(("# Diary", *lines, f"Edit {number}."))
+        client_of(node).call(EDIT.of(note), EditRequest(text=text))
 
 
 def _ask(words: str, node: Node) -> None:

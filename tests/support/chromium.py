@@ -66,7 +66,7 @@ def whole_chromium(chromium: Browser) -> Iterator[Browser]:
     # Users have the cache for Back, which Playwright turns off.
     with chromium.browser_type.launch(
         executable_path=shutil.which("chromium"),
-        args=_flags(),
+        args=launch_flags(),
         ignore_default_args=["--disable-back-forward-cache"],
     ) as browser:
         yield browser
@@ -95,12 +95,12 @@ def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextMan
 @contextmanager
 def launched(program: str | None, *more: str) -> Iterator[Browser]:
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=program, args=[*_flags(), *more])
+        browser = playwright.chromium.launch(executable_path=program, args=[*launch_flags(), *more])
         yield browser
         browser.close()
 
 
-def _flags() -> list[str]:
+def launch_flags() -> list[str]:
     # Chromium's sandbox does not start for root.
     return [*_QUIET, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
 
