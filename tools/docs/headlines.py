@@ -23,26 +23,32 @@ class Headline(NamedTuple):
 
 
 _QUALITY = Headline(
-    "Quality of a search over twelve computers, nDCG@10", "organisations", "cran, nDCG@10", "a central"
-)
-_ASLEEP = Headline(
-    "Best notes found at once, among 500 simulated people of whom 70 % are offline",
-    "asleep",
-    "central first ten found",
-)
-_LOOKING = Headline(
-    "The same after the search has kept looking for three days", "asleep", "found after three days"
+    "Relevance of the first ten results from twelve computers, where 1 is perfect",
+    "organisations",
+    "cran, nDCG@10",
+    "a central",
 )
 _SHELF = Headline(
-    "The right text comes first, among a book, papers and short notes", "shelves", "the right text", "FTS5"
+    "The right text comes first among a book, papers and notes, beside SQLite's search",
+    "shelves",
+    "the right text",
+    "FTS5",
 )
-_QUERY = Headline("`pkn query` among 10,000 notes", "answers", "`pkn query`", "recollq")
-_PAGE = Headline("Showing a page again, in a wiki of 1,000 pages", "wiki", "text of 3 kB", "MediaWiki")
-_SAVING = Headline("Saving and showing a page of 18 kB", "wiki", "saving and viewing 18 kB", "MediaWiki")
+_QUERY = Headline(
+    "`pkn query` among 10,000 notes, beside Recoll's command", "answers", "`pkn query`", "recollq"
+)
+_PAGE = Headline(
+    "CPU time to show a page again, in a wiki of 1,000 pages", "wiki", "text of 3 kB", "MediaWiki"
+)
+_MODELS = Headline(
+    "Reworded questions that the first result answers, with the optional models (model-labelled)",
+    "meaning",
+    "handbook, answered up to rank 1",
+)
 _HELPED = "fixed hours, with helpers:"
 
 TABLES = {
-    "headlines": (_QUALITY, _SHELF, _ASLEEP, _LOOKING, _QUERY, _PAGE, _SAVING),
+    "headlines": (_MODELS, _SHELF, _QUALITY, _QUERY, _PAGE),
     "organisations": (
         _QUALITY,
         Headline(
@@ -60,8 +66,14 @@ TABLES = {
         Headline("Later searches", "organisations", "cran, with a frozen friend: later"),
     ),
     "asleep": (
-        _ASLEEP,
-        _LOOKING,
+        Headline(
+            "Best notes found at once, among 500 simulated people of whom 70 % are offline",
+            "asleep",
+            "central first ten found",
+        ),
+        Headline(
+            "The same after the search has kept looking for three days", "asleep", "found after three days"
+        ),
         Headline("Best notes of friends found at once", "asleep", "of these at step 1"),
         Headline("Those of friends' friends", "asleep", "of these at step 2"),
         Headline("Those of people three steps away", "asleep", "of these at step 3"),
@@ -87,7 +99,7 @@ TABLES = {
         Headline("The first passage has the answer", "shelves", "the first passage", "FTS5"),
     ),
     "meaning": (
-        Headline("Questions that the first result answers", "meaning", "handbook, answered up to rank 1"),
+        _MODELS,
         Headline("One of the first three", "meaning", "handbook, answered up to rank 3"),
         Headline("One of the first ten", "meaning", "handbook, answered up to rank 10"),
         Headline("Embedding the handbook, once", "meaning", "handbook, embedding"),
@@ -115,7 +127,7 @@ TABLES = {
         Headline("The same, 95th percentile", "wiki", "search for a number, 95th", "MediaWiki"),
         Headline("Opening a page of 18 kB in the editor", "wiki", "editor, 18 kB", "MediaWiki"),
         Headline("Previewing it", "wiki", "preview, 18 kB", "MediaWiki"),
-        _SAVING,
+        Headline("Saving and showing a page of 18 kB", "wiki", "saving and viewing 18 kB", "MediaWiki"),
         Headline("The same for a page of 748 links", "wiki", "saving and viewing 748 links", "MediaWiki"),
         Headline("From the daemon's start to the first page", "wiki", "from the daemon's start"),
     ),
