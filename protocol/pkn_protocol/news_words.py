@@ -189,10 +189,11 @@ def _deleted_files_sentence(files: Sequence[DeletedFile]) -> PeopleSentence:
     facts = {"path": first.path, "item": first.id, "more": f"{len(others):,}"}
     subject = "{path} and {more} more were" if others else "{path} was"
     event = f"{first.how} in a followed folder" if first.how else "deleted from a followed folder"
-    noun = "earlier item" if first.how else "item"
-    items = f"their {noun}s" if others else f"its {noun}"
+    copies = "their shared copies" if others else "its shared copy"
+    pronoun = "them" if others else "it"
+    items = copies if first.how else pronoun
     if first.trashed:
-        pattern = f"{subject} {event}, and {items} went into the trash"
+        pattern = f"{subject} {event}, so pkn put {items} into the trash"
         if first.how and any(file.in_circle for file in files):
             pattern += ", which the team's members can still open"
         return PeopleSentence(pattern, [], facts, Offer.SHOW_TRASH)

@@ -51,9 +51,9 @@ def _shared_kept_notes(db: sqlite3.Connection, writer: AuthorId) -> list[Record]
 
 
 def _describe_ends(person: Person, name: str, *, is_friend: bool) -> Iterator[str]:
-    yield f"your computers refuse those of {name}, and hide their comments and news"
+    yield f"{name} can no longer connect to you, and their comments and news are hidden"
     if is_friend:
-        yield f"you no longer trust {name}" + (", nor vouch for them" if person.vouch_withdrawn else "")
+        yield f"you no longer trust {name}" + (", nor recommend them" if person.vouch_withdrawn else "")
     if person.items:
         yield f"this computer deletes {count(person.items, 'item')} of theirs outside your teams"
     if person.removed_from:

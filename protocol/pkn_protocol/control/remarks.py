@@ -81,7 +81,7 @@ class Telling:
 
     @property
     def delivery(self) -> str:
-        return f"{self.name} gets it if their pkn and {self.through}’s are new enough"
+        return f"{self.through} can now pass it on to {self.name}"
 
     @property
     def edit_warning(self) -> str:

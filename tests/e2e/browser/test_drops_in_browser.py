@@ -62,4 +62,4 @@ def test_dropped_files_become_pages_and_versions(chromium: Browser, tmp_path: Pa
             page.get_by_label("More", exact=True).click()
             page.get_by_role("link", name="Import", exact=True).click()
             page.get_by_label("Choose a folder").set_input_files(book)
-            expect(page.get_by_text("Known from before")).to_be_visible()
+            expect(page.get_by_text("Already in pkn")).to_be_visible()

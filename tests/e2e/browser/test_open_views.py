@@ -39,8 +39,7 @@ def test_a_refused_form_comes_back_in_its_dialog(chromium: Browser, tmp_path: Pa
             name.fill("a/b")
             name.press("Enter")
             expect(name).to_have_accessible_description(
-                "'a/b' cannot be a name in a team. "
-                "Choose one without a slash or very new emoji, of at most 32 bytes."
+                "'a/b' cannot be a name in a team. Choose another, without a slash or very new emoji."
             )
             expect(name).to_be_focused()
             name.fill("Benny")
@@ -114,7 +113,7 @@ def test_open_views_follow_presence_invitations_and_signatures(chromium: Browser
         go(page, f"{home}people/{ben.id}")
         expect(page.locator(".masthead")).to_contain_text("Online")
         ben.stop()
-        expect(page.locator(".masthead")).to_contain_text("Disconnected")
+        expect(page.locator(".masthead")).to_contain_text("Last online")
 
 
 def test_a_waiting_join_leaves_the_view_when_the_inviter_is_back(chromium: Browser, tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ __all__ = ["chromium"]
 
 pytestmark = pytest.mark.long
 AERO, PEOPLE = "/circle?name=aero", "/circle/people?name=aero"
+SETTINGS = "/circle/settings?name=aero"
 
 
 def press(page: Page, button: str) -> None:
@@ -32,9 +33,9 @@ def visit(page: Page, path: str, words: str) -> None:
     wait_for(words, is_there)
 
 
-def change(page: Page, *buttons: str) -> None:
+def change(page: Page, *buttons: str, path: str = PEOPLE) -> None:
     def is_offered() -> bool:
-        go(page, urljoin(page.url, PEOPLE))
+        go(page, urljoin(page.url, path))
         return page.get_by_role("button", name=buttons[0], exact=True).count() > 0
 
     wait_for(buttons[0], is_offered)
@@ -70,9 +71,9 @@ def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path
         press(anna, "Yes, go ahead")
         expect(anna.locator("main [role=status]")).to_contain_text("Admins are equal")
         change(bruno, "End all links")
-        change(anna, "Leave the team…", "Leave it")
+        change(anna, "Leave the team…", "Leave it", path=SETTINGS)
         visit(chiara, AERO, "3 people")
-        change(chiara, "If all admins have gone for good…", "Continue the team")
+        change(chiara, "If all admins have gone for good…", "Continue the team", path=SETTINGS)
         press(chiara, "Yes, go ahead")
         visit(dario, "/", "asks you to come along")
         visit(dario, AERO, "Chiara continues this team")

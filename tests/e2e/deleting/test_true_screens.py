@@ -47,7 +47,6 @@ def test_a_trashed_note_names_no_readers(pair):
     )
     assert "Only you" in shown and "Ben" not in shown and "trust" not in shown
     assert not any(word in said(anna, "show", item) for word in ("Ben", "shared with"))
-    assert "Kiln" not in read_view(anna, "/people").xpath("string(//*[@id='last-note'])")
 
 
 def test_a_block_counts_no_item_that_he_has_deleted(pair):

@@ -59,6 +59,7 @@ def test_the_browser_asks_both_sides(people: People, chromium: Browser) -> None:
         for page in (hers.page, theirs.page):
             page.goto(urljoin(page.url, "/people"))
         hers.page.get_by_role("button", name="Make an invitation").click()
+        hers.page.get_by_text("If they should not read these").click()
         hers.page.get_by_label("Make these private first").check()
         assert anna.pkn("invite", "list")["invitations"] == []
         hers.page.get_by_role("button", name="Make the invitation").click()
@@ -66,7 +67,7 @@ def test_the_browser_asks_both_sides(people: People, chromium: Browser) -> None:
         theirs.page.get_by_role("button", name="Join").click()
         expect(theirs.page.locator("form .list")).to_contain_text("Diary")
         theirs.page.get_by_role("button", name="Accept the invitation").click()
-        expect(theirs.page.get_by_text("Everybody can see a vouch")).to_be_visible()
+        expect(theirs.page.get_by_text("everybody can see whom you recommend")).to_be_visible()
         assert titles(guest) == {"Diary"} and {"Doctor", "Diary"} <= titles(anna)
 
 

@@ -268,7 +268,7 @@ def test_the_browser_replaces_a_friend_on_all_computers(reinstalled, tmp_path, c
         befriend(anna, new)
         page = (visit := Visit(chromium, anna)).page
         page.goto(re.sub(r"(?<=\d)/.*", f"/people/{new.id}", page.url, count=1))
-        page.get_by_role("link", name="Compare the six words, and replace the old key").click()
+        page.get_by_role("link", name="Compare the six words to find out").click()
         page.get_by_label("All six were the same").check()
         page.get_by_label("It is the same person").check()
         page.get_by_role("button", name="Trust").click()

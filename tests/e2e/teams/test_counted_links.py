@@ -96,12 +96,16 @@ async def test_the_inbox_admits_all_who_are_shown(tmp_path):
         await office.join(dario, link)
         async with browser_of(elena.daemon) as browser:
             assert WAITS in (await browser.send("/connect", address=link))[1]
+            her_words = (await elena.daemon.items.identity.identity()).fingerprint
+            home = (await browser.get("/"))[1]
+            assert WAITS in home and her_words in home
         await office.join(fritz, link)
         await settle_loop()
         async with browser_of(bruno.daemon) as browser:
             assert "guest" in (await browser.get("/circle?name=aero"))[1]
             assert "Admit all 2" in (await browser.get("/circle/people?name=aero"))[1]
             inbox = part_of((await browser.get("/inbox"))[1], "main")
+            assert her_words in inbox.text_content()
             [form] = inbox.xpath(".//form[.//button='Admit all 2']")
             async with browser.session.post(browser.address + form.action, data=form.form_values()) as reply:
                 assert reply.url.path == "/inbox" and "to join" not in await reply.text()

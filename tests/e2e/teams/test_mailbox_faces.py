@@ -122,8 +122,7 @@ def test_setting_up_and_joining_in_the_browser(people, drive, chromium):
     anna, bruno = people
     anna.pkn("team", "new", "aero")
     page = Visit(chromium, anna).page
-    page.get_by_role("link", name="Members", exact=True).click()
-    page.get_by_role("link", name="Mailbox", exact=True).click()
+    open_mailbox(page)
     page.get_by_label("Shared folder").fill("ftp://anna:hunter2@127.0.0.1/")
     page.get_by_role("button", name="Set up the mailbox").click()
     expect(page.locator("main").get_by_role("alert")).to_contain_text("no address of a mailbox")
@@ -183,7 +182,8 @@ def test_the_24_words_and_the_browser_bring_a_team_back(drive, tmp_path, chromiu
 
 def open_mailbox(page):
     page.get_by_role("link", name="Members", exact=True).click()
-    page.get_by_role("link", name="Mailbox", exact=True).first.click()
+    page.get_by_role("link", name="Team settings").click()
+    page.get_by_role("region", name="Mailbox").get_by_role("link").click()
 
 
 def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, drive, tmp_path, chromium):

@@ -283,21 +283,21 @@ def test_the_screen_folds_all_but_the_scope_the_filters_in_use_and_help_with_poo
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_scripts", [True, False])
-def test_the_sidebars_field_obeys_the_scope(friends, chromium, has_scripts):
+def test_the_one_search_field_keeps_the_scope(friends, chromium, has_scripts):
     visit = Visit(chromium, friends[0], java_script_enabled=has_scripts)
     page = visit.page
     page.goto(urljoin(page.url, "/search?q=resin&only=here"))
-    page.locator("#q").fill("mould")
-    page.locator("#q").press("Enter")
+    expect(page.locator("[name=q]:visible")).to_have_count(1)
+    page.get_by_label("Search for").fill("mould")
+    page.get_by_label("Search for").press("Enter")
     page.wait_for_url("**/search?q=mould*")
     expect(page.locator("#peers")).to_have_text("No other computer got the search.")
     if has_scripts:
         # The arrow keys choose without sending the form.
         page.goto(urljoin(page.url, "/search?q=resin"))
         page.get_by_label("Where to search").press("End")
-        page.locator("#q").fill("hours")
-        expect(page.get_by_text("Enter asks no other computer.").first).to_be_visible()
-        page.locator("#q").press("Enter")
+        page.get_by_label("Search for").fill("hours")
+        page.get_by_label("Search for").press("Enter")
         page.wait_for_url("**/search?q=hours&only=here")
     visit.close()
 
@@ -347,7 +347,8 @@ def test_searches_stay_on_this_computer_until_the_user_chooses_otherwise(friends
     ben.publish("# Varnish\n\nTwo coats.")
     settle()
     expect(page.locator("#their-notes")).to_contain_text("Varnish")
-    search("#in", "resin", stayed_here)
+    page.get_by_role("link", name="Search what Ben wrote").click()
+    search("#query [name=q]", "resin", stayed_here)
     page.goto(urljoin(page.url, "/items/Alimony"))
     page.get_by_role("link", name="Search for it").click()
     expect(page.locator("#peers")).to_have_text(stayed_here)

@@ -401,7 +401,7 @@ def test_the_browser_tells_or_asks_once_and_the_choice_holds_on_all_computers(
             expect(page.locator("[data-alert=leads]")).to_have_count(0)
             settle()
             assert laptop.pkn("status")["leads"]["gives"] is True
-            page.goto(urljoin(page.url, "/machine?advanced=1#usual"))
+            page.goto(urljoin(page.url, "/machine#usual"))
             page.get_by_label("Name my friends to").select_option("false")
             with page.expect_response("**/machine"):
                 page.locator("form:has(#give_leads) button").click()

@@ -122,8 +122,8 @@ def test_the_control_sets_all_searches_and_a_button_widens_one(office, chromium,
     page.get_by_label("Where to search").select_option(label="Only this computer")
     if not has_scripts:
         page.get_by_role("button", name="Use for all searches").click()
-    expect(page.locator("#sidebar-search")).to_contain_text("Only this computer")
     page.wait_for_url("**/search?*")
+    expect(page.locator("#sidebar-search")).to_contain_text("Only this computer")
     assert anna.pkn("config", "get", "search_scope")["value"] == "local"
     assert "only=here" in page.url
 

@@ -44,7 +44,7 @@ from pkn_protocol.naming import (
     name_signer,
 )
 from pkn_protocol.news_words import RATING_WORDS
-from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.ids import did_key, parse_did_key
 from pkn_protocol.records.reader_sets import MAX_NAMED_READERS
 from pkn_protocol.search.passage_lines import shown_lines
 from pkn_protocol.text.languages import known_language
@@ -66,7 +66,7 @@ from pknd.frontends.web.common.named_readers import (
 )
 from pknd.frontends.web.common.names import list_names, mark_name, split_code_spans
 from pknd.frontends.web.common.pending import PendingFiles
-from pknd.frontends.web.common.relationships import describe_missing_trust, describe_step, reader_words
+from pknd.frontends.web.common.relationships import describe_missing_trust, reader_words
 from pknd.frontends.web.common.words import (
     BUILTIN_AUDIENCES,
     STRANGER_DISTANCE,
@@ -92,6 +92,7 @@ from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import audience_label, circle_label
 from pknd.social.trust.ties import describe_blocked_readers
 from pknd.storage.config.settings import BadValue
+from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.changes import ChangeNotifier, Topic
 
 COOKIE = web.RequestKey("cookie", str)
@@ -389,6 +390,7 @@ class WebContext:
             "names": list_names,
             "code_spans": split_code_spans,
             "far_expert": name_far_expert,
+            "six_words": lambda person_id: fingerprint(parse_did_key(person_id)),
         }
         self._templates.globals |= {
             "trash_days": TRASH_DAYS,
@@ -401,7 +403,6 @@ class WebContext:
             "now": self.now,
             "reader_words": lambda: reader_words(self.now()),
             "missing_trust": describe_missing_trust,
-            "step_words": lambda computers: describe_step(computers, self.now()),
             "admin_could_hide": ADMIN_COULD_HIDE,
             "colleagues_see": COLLEAGUES_SEE,
             "consents": CONSENTS,

@@ -406,7 +406,7 @@ def _is_below(path: str, folder: str) -> bool:
 def _checked_title(raw_title: str) -> str:
     title = " ".join(raw_title.split())
     if len(title.encode(errors="replace")) > TITLE_BYTES:
-        raise _bad_request(f"a folder's title has at most {TITLE_BYTES} bytes", "shorten it")
+        raise _bad_request("the folder's title is too long", "shorten it")
     return title
 
 

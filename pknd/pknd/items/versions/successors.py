@@ -107,14 +107,9 @@ def warn_of_concurrent_versions(
     text = read_merged_text(db, files, state.text_merge)
     shown_ids = state.text_merge.merged if text is None else text.ids
     if len(shown_ids) < len(state.readable_versions):
-        order_phrase = "" if new_version.id in shown_ids else ", and readers see another one first"
-        return (Notice(f"it has {len(state.readable_versions)} current versions now{order_phrase}", step),)
+        order_phrase = "" if new_version.id in shown_ids else "; readers see that one first"
+        return (Notice(f"it has another edit too, which could not be merged{order_phrase}", step),)
     if text is not None and text.conflicts:
         conflict_phrase = "one place" if text.conflicts == 1 else f"{text.conflicts} places"
-        return (
-            Notice(
-                f"it has {len(shown_ids)} current versions now, and shows both wordings in {conflict_phrase}",
-                step,
-            ),
-        )
+        return (Notice(f"it has another edit too, and shows both wordings in {conflict_phrase}", step),)
     return ()

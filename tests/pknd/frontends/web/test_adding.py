@@ -112,7 +112,7 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
         assert "pkn cannot show you, in 1 file" in plan and "Former address" in plan
         assert "pkn-upload" not in plan and not await places(ben)
         account = await confirm(anns, address, former="old.example", unshown="yes")
-        assert "Working: " in account and "Without a target" not in account and "pkn-upload" not in account
+        assert not any(words in account for words in ("broken link", "missing picture", "pkn-upload"))
         assert "Not readable" not in account
         first = await places(ben)
         assert {"/Leave", "/hr/Pay"} <= set(first) and "/Idea" not in first

@@ -85,4 +85,4 @@ async def test_the_plan_says_how_to_share_a_note_with_an_example_token(browser: 
     token = "gh" + "p_" + "R7kq2ZmV9xLw4TnB8cYd3HsJ6uPe1GaF5oKi"
     address, _ = await drop(browser, "", {"beds/deploy.md": f"# Deploy\n{token}\n"})
     plan = await confirm(browser, address, to="trusted")
-    assert "With a key or token" in plan and "replace most of it with xxxx" in plan
+    assert "With a password or access code" in plan and "replace most of it with xxxx" in plan

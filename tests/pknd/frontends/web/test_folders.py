@@ -97,7 +97,7 @@ async def test_a_folder_is_made_trashed_and_restored_in_each_kind_of_tree(tmp_pa
             await trash(browser, f"{tree}&path=/Q1-Q2 %23private")
             assert not await titles(reader, circle) and (await seen(reader.daemon, plan)).trashed
             assert "Q1/Q2 #private</bdi>" in (await browser.get("/trash"))[1]
-            assert "Bring it back" in (await browser.get(f"/items/{plan}"))[1]
+            assert ">Restore</button>" in (await browser.get(f"/items/{plan}"))[1]
             await restore(browser)
             assert await titles(reader, circle) == {"Q1/Q2 #private", "Plan"}
 
@@ -237,7 +237,7 @@ async def test_an_admin_erases_a_folder_and_a_reader_changes_none(tmp_path: Path
         assert "Erase for good?" in (await hers.send(address, sure="yes", shown=shown))[1]
         await hers.send(address, sure="yes", shown=await value(hers, address, "shown"))
         assert await titles(ben) == {"Holidays"} and (await seen(ben.daemon, pay)).ended
-        assert "Nothing is in it" in (await his.get("/trash"))[1]
+        assert "The trash is empty" in (await his.get("/trash"))[1]
 
 
 @pytest.mark.slow

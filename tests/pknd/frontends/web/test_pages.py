@@ -5,7 +5,9 @@ from pathlib import Path
 
 import aiohttp
 import pytest
+from lxml import html
 
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.summaries import ListFilter
@@ -15,6 +17,10 @@ from tests.support.page import KEY, Browser, published
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
 from tests.support.photos import MAKER, photo
+
+JARGON = re.compile(
+    r"\b(?:leads|horizon|circles?|parcels?|sealed|records?|keys?|write-ahead|vouch\w*)\b", re.IGNORECASE
+)
 
 
 async def test_what_is_written_in_the_page_can_be_read_and_found_there(browser: Browser) -> None:
@@ -36,13 +42,21 @@ async def test_what_is_written_in_the_page_can_be_read_and_found_there(browser: 
     assert "weather" in tags
 
 
-async def test_every_page_opens(anna: Inside, browser: Browser) -> None:
+async def test_every_page_opens_without_jargon(anna: Inside, browser: Browser) -> None:
     item = await published(anna, "# Stall\n\nThe flow lets go.")
     me = (await anna.daemon.items.identity.identity()).id
-    for path in ("/", "/search?q=stall", "/search", "/tags", "/write", "/people", "/machine"):
-        assert (await browser.get(path))[0] == 200, path
-    for path in (f"/items/{item}", f"/items/{item}/edit", f"/people/{me}", "/search?q=nothingofthekind"):
-        assert (await browser.get(path))[0] == 200, path
+    await anna.daemon.social.circles.create("aero", CircleRequest())
+    for path in (
+        *("/", "/search?q=stall", "/search", "/search?q=nothingofthekind", "/tags", "/write", "/inbox"),
+        *("/questions", "/drafts", "/trash", "/import", "/folders", "/machine", "/backup", "/devices"),
+        *("/people", f"/people/{me}", "/circles", "/join"),
+        *(f"/circle{view}?name=aero" for view in ("", "/people", "/settings")),
+        *(f"/items/{item}{view}" for view in ("", "/edit", "/readers", "/history")),
+    ):
+        status, page = await browser.get(path)
+        assert status == 200, path
+        in_sight = html.fromstring(page).xpath("//body//text()[not(ancestor::details[not(@open)])]")
+        assert JARGON.findall(" ".join(in_sight)) == [], path
     assert (await browser.get("/nowhere"))[0] == 404
 
 

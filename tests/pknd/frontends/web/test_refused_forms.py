@@ -134,7 +134,8 @@ async def test_each_form_returns_a_bad_value(tmp_path: Path) -> None:
         person = f"/people/{did_key(ben.env.keys.author)}"
         views = [
             *("/people", person, f"{person}/meet", "/circles", "/circle?name=empty", "/join"),
-            *("/circle/people?name=aero", "/circle/mailbox?name=aero", "/circle/mailbox"),
+            *("/circle/people?name=aero", "/circle/settings?name=aero"),
+            *("/circle/mailbox?name=aero", "/circle/mailbox"),
             *("/machine", "/backup", "/devices", "/phones", "/bookmarks", "/feeds", "/folders", "/tags"),
             *("/folder/new?circle=aero", "/erase?circle=aero", "/search?q=rudder", plan),
             *(f"{page}?tagging", f"{page}/ask", f"{page}/readers", f"/move?item={page[7:]}&circle=aero"),

@@ -90,7 +90,7 @@ async def test_a_section_says_who_removed_its_former_member(tmp_path: Path) -> N
         await circles(anna).create("hr", CircleRequest((key(chiara),), team="aero"))
         await settle()
         async with browser_of(chiara.daemon) as browser:
-            assert "Leave the section" in (await browser.get("/circle/people?name=hr"))[1]
+            assert "Leave the section" in (await browser.get("/circle/settings?name=hr"))[1]
             await circles(anna).remove("hr", CircleRequest((key(chiara),)))
             await settle()
             _, page = await browser.get("/circle?name=hr")

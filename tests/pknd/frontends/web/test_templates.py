@@ -71,9 +71,10 @@ def dictionary_keys(source: list[ast.AST]) -> Iterator[object]:
 
 
 def context_keywords(source: list[ast.AST]) -> Iterator[object]:
-    """Yield the keywords in calls of `render`, of `globals.update`, and of functions with `**context`."""
+    """Yield the keywords in calls of `render`, `globals.update`, `partial` and functions with `**context`."""
     functions = (node for node in source if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
-    renderers = {"render", "update", *(function.name for function in functions if function.args.kwarg)}
+    renderers = {"render", "update", "partial"}
+    renderers |= {function.name for function in functions if function.args.kwarg}
     for node in source:
         match node:
             case ast.Call(ast.Name(name) | ast.Attribute(_, name), _, keywords) if name in renderers:

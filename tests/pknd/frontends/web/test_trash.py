@@ -29,7 +29,7 @@ async def test_an_admin_sees_what_goes_before_it_is_erased(tmp_path: Path) -> No
         await browser.send(f"/items/{item}/retract", sure="yes", trash="yes")
         assert f"/items/{item}/untrash" in (await browser.get("/trash?circle=aero"))[1]
         assert f"/items/{said.id}/erase" in (await browser.send(f"/items/{item}/untrash"))[1]
-        assert "Nothing is in it" in (await browser.get("/trash?circle=aero"))[1]
+        assert "The trash is empty" in (await browser.get("/trash?circle=aero"))[1]
 
         assert f"/items/{item}@1/erase" in (await browser.get(f"/items/{item}@1"))[1]
         for ref, plan in ((f"{item}@1", "the other versions stay"), (said.id, "Erases the comment by Ben")):
@@ -150,7 +150,7 @@ async def test_her_own_item_goes_to_her_trash_with_its_draft(tmp_path: Path, aud
         view = (await browser.send(f"/items/{item}/untrash"))[1]
         if audience != "private":
             assert "Ben" in part_of(view, "plan").text_content()
-            assert "Nothing is in it" not in (await browser.get("/trash"))[1]
+            assert "The trash is empty" not in (await browser.get("/trash"))[1]
             view = (await browser.send(f"/items/{item}/untrash", shown=field_of(view, "shown")))[1]
             await settle()
             assert await text_of(ben, item) == text

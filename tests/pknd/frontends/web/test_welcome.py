@@ -101,4 +101,4 @@ async def test_a_founder_mails_a_file_and_only_the_click_joins(tmp_path):
 
         await hers.send("/invitations")
         posing = await opened("Team: aero\n" + (await hers.send("/invitations/2/file"))[1])
-        assert "leads into no team" in posing and "Your name" not in posing
+        assert "not from a team" in posing and "Your name" not in posing

@@ -108,12 +108,12 @@ async def test_what_cannot_merge_stays_as_an_unmerged_version(team, tmp_path):
     await get(ann, plan)
     await ben.items.service.edit(plan, EditRequest(tags=("plans",)))
     await settle()
-    assert "current versions" not in await send(ann, plan, file, binary + "two")
+    assert "another edit" not in await send(ann, plan, file, binary + "two")
     assert (await seen(ben, plan)).tags == ("plans",)
 
     await get(ben, plan)
     await send(ann, plan, file, binary + "three")
-    assert "2 current versions" in await send(ben, plan, file, binary + "four")
+    assert "another edit" in await send(ben, plan, file, binary + "four")
     assert {await get(ann, head) for head in (await seen(ann, plan)).heads} == {
         binary + "three",
         binary + "four",

@@ -56,7 +56,7 @@ async def test_edits_at_once_read_as_one_text_and_the_next_edit_has_both(tmp_pat
         assert (shown.text, shown.heads) == (BOTH.replace("warm", "cool"), (late.id,))
         assert (shown.title, shown.tags, len(shown.hidden_comments)) == ("Rye bread", ("oven",), 1)
         clash = await items.edit(page.id, EditRequest(text=TEXT.replace("230", "9"), shown=(page.id,)))
-        assert "2 current versions" in clash.warnings[0]
+        assert "another edit" in clash.warnings[0]
 
 
 async def test_the_author_decides_on_suggestions_after_the_text_has_moved_on(tmp_path: Path) -> None:
@@ -142,7 +142,7 @@ async def test_an_accepted_suggestion_outlasts_changes_of_the_file(tmp_path: Pat
             shown = await seen(ann, note.id)
             assert (shown.text, len(shown.heads), shown.links) == (HOT.replace("daily", often) + link, 1, ())
         await ann.items.service.old_versions.drop(note.id)
-        assert "2 current versions" in (await publish(TEXT)).warnings[0]
+        assert "another edit" in (await publish(TEXT)).warnings[0]
 
 
 async def test_a_client_that_names_one_base_can_change_all_that_it_read(tmp_path: Path) -> None:

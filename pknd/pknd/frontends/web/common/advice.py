@@ -39,7 +39,7 @@ STEP_LINKS: Mapping[Step, StepLink] = {
     Step.UNFOLLOW: StepLink("See your folders", "/folders"),
     Step.LIST_FEEDS: StepLink("See your feeds", "/feeds"),
     Step.LIST_INVITATIONS: StepLink("See your invitations", "/people#invite"),
-    Step.LIST_JOINS: StepLink("See your invitations", "/people#invite"),
+    Step.LIST_JOINS: StepLink("See your invitations", "/people"),
     Step.CHOOSE_NAME: StepLink("Choose your name", "/machine#settings"),
     Step.LIST_PEOPLE: StepLink("See the people around you", "/people"),
     Step.TRUST_PERSON: StepLink("See this person", "/people/{person}"),

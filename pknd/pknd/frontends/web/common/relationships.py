@@ -1,8 +1,8 @@
 """The other side of a relationship: whether a person has trusted the user, and who has the user's writing."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
-from pkn_protocol.control.people import Peer, PeerState, Person, Trust
+from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.naming import name_person
 from pkn_protocol.readership_words import ReaderWords, not_trusted_yet
 from pknd.frontends.web.common.words import format_relative_time
@@ -21,13 +21,3 @@ def describe_missing_trust(people: Iterable[Person]) -> str:
         return ""
     sentence = not_trusted_yet([str(name_person(person)) for person in waiting])
     return f"{sentence}, so you cannot read their notes for friends."
-
-
-def describe_step(computers: Sequence[Peer], now: int) -> str:
-    """Say whether one of a person's computers is in step with this one, or since when none is."""
-    if any(computer.in_step for computer in computers):
-        return "Up to date"
-    if any(computer.state is PeerState.ONLINE for computer in computers):
-        return "Syncing"
-    times = [computer.last_in_step for computer in computers if computer.last_in_step is not None]
-    return f"Last up to date {format_relative_time(max(times), now)}" if times else ""

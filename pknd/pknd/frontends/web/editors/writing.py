@@ -155,6 +155,6 @@ def _check_same_readers(text: str, form_audience: str) -> None:
     if form_audience != PRIVATE and stated_audience.casefold() not in (PUBLIC, form_audience.casefold()):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f'The text names its own audience, "{stated_audience}": {note.audience_reason}. '
+            f'The text names its own readers, "{stated_audience}": {note.audience_reason}. '
             "Choose the same readers.",
         )

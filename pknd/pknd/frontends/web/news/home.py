@@ -70,6 +70,7 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
     # After the news: the view is renewed only for notes that its digest lacks.
     known_people = await context.known_people_with_counts()
     undelivered_groups = await services.network.deliveries.undelivered()
+    joins = (await services.network.joins.list_joins()).joins
     lines = [line for line in news.lines if line.reason is not NewsReason.QUESTION]
     people_news = people_rows(context, news, on_phone=on_phone)
     teams = [
@@ -93,7 +94,8 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         feed_entries=shown_feed_entries(lines),
         left=news.left,
         questions=questions,
-        digest=_hash_home_page_state(news, questions_hash, undelivered_groups),
+        digest=_hash_home_page_state(news, questions_hash, undelivered_groups, joins),
+        joins=() if on_phone else joins,
         teams=[
             (team, TreeRoot(team.name).address(), known_people.other_member_names(team)) for team in teams
         ],
@@ -192,7 +194,7 @@ def _is_number(text: str) -> bool:
     return text.isascii() and text.isdigit() and len(text) < _MAX_NUMBER_CHARS
 
 
-def _hash_home_page_state(news: News, questions_hash: str, undelivered: object) -> str:
+def _hash_home_page_state(news: News, questions_hash: str, undelivered: object, joins: object) -> str:
     return digest(
         (
             news.upto,
@@ -206,6 +208,7 @@ def _hash_home_page_state(news: News, questions_hash: str, undelivered: object) 
             news.searches,
             questions_hash,
             undelivered,
+            joins,
         )
     )
 
@@ -215,8 +218,8 @@ async def _stream_home_changes(request: web.Request) -> web.StreamResponse:
 
     async def read_digest() -> str:
         news = await context.search.news.news(limit=_MAX_NEWS_LINES, bundled=True)
-        return _hash_home_page_state(
-            news, await questions_digest(context), await context.network.deliveries.undelivered()
-        )
+        undelivered = await context.network.deliveries.undelivered()
+        joins = (await context.network.joins.list_joins()).joins
+        return _hash_home_page_state(news, await questions_digest(context), undelivered, joins)
 
     return await send_changes(request, read_digest)

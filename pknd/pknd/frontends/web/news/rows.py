@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import replace
+from pathlib import PurePath
 from urllib.parse import urlencode
 
 from markupsafe import Markup
@@ -140,6 +141,8 @@ def _fill_in(sentence: PeopleSentence) -> Markup:
     # The user comes first, since "You" has a capital letter.
     subjects = sorted(sentence.subjects, key=lambda subject: not subject.own)
     facts = dict(sentence.facts)
+    if "path" in facts:
+        facts["path"] = PurePath(facts["path"]).name
     if "team" in facts:
         facts["team"] = Markup("the team <bdi>{}</bdi>").format(facts["team"])
     pattern = Markup.escape(as_sentence(sentence.pattern))

@@ -237,13 +237,13 @@ async def _set_team_friends(request: web.Request) -> web.StreamResponse:
     team = await context.social.circles.set_friends(
         request.query.get("name") or form_field(fields, "name"), choice
     )
-    return redirect_to("/" if request.query else f"/circle/people?{urlencode({'name': team.name})}#friends")
+    return redirect_to("/" if request.query else f"/circle/settings?{urlencode({'name': team.name})}#friends")
 
 
 async def _set_team_searches(request: web.Request) -> web.StreamResponse:
     """Set whether the user's searches are sent to a team's members.
 
-    The form appears on the team's list of people, and beside search results.
+    The form appears in the team's settings, and beside search results.
     """
     context = request.app[CONTEXT]
     fields = await context.read_form(request)
@@ -252,7 +252,7 @@ async def _set_team_searches(request: web.Request) -> web.StreamResponse:
     )
     if search := form_field(fields, "search"):
         return redirect_to(parse_params(search, context.now()).address())
-    return redirect_to(f"/circle/people?{urlencode({'name': team.name})}#searches")
+    return redirect_to(f"/circle/settings?{urlencode({'name': team.name})}#searches")
 
 
 async def _remove_saved_search(request: web.Request) -> web.StreamResponse:

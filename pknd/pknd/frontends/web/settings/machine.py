@@ -89,7 +89,6 @@ async def _show_settings(request: web.Request) -> web.StreamResponse:
         temporary_choice=TEMPORARY,
         notices=await _gather_notices(context, status, firewall),
         undelivered=await services.network.deliveries.undelivered(),
-        is_advanced="advanced" in request.query,
         at_login=await asyncio.to_thread(starts_at_login, context.home),
         login_risk=system.login_risk,
         has_usual_port=context.port == PAGE_PORT,

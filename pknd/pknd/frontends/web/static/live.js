@@ -9,8 +9,7 @@ import { onPart, onView, typedIn } from "./workplace/view.js";
 const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
 
 onView((signal) => {
-  const fields = [...document.querySelectorAll("[data-live]")];
-  let field = fields.at(-1);
+  const field = document.querySelector("#ask [data-live]") ?? document.querySelector("[data-live]");
   if (!field) return;
   const main = document.querySelector("main");
   // The view makes room for the results and comes back when the field is empty: nothing is lost, nothing jumps.
@@ -33,7 +32,7 @@ onView((signal) => {
   menu?.addEventListener("toggle", (event) => event.target === menu && results.isConnected && showFor(field.value.trimStart()), { signal });
   signal.addEventListener("abort", () => {
     results.remove();
-    for (const one of fields) if (one.value) one.value = "";
+    if (field.value) field.value = "";
   });
 
   const showFor = async (words) => {
@@ -70,17 +69,13 @@ onView((signal) => {
   readers?.addEventListener("change", () => showFor(field.value.trimStart()), { signal });
   // Each letter asks at once. Letters typed meanwhile make one next question, so questions never pile up.
   const look = (event) => {
-    field = event.target;
     wantsFirst = false;
     if (asking || event.isComposing) return; // half a Japanese word is no word yet
     asking = true;
     showFor(field.value.trimStart()).finally(() => (asking = false));
   };
-  for (const one of fields) {
-    one.addEventListener("focus", () => (field = one), { signal });
-    one.addEventListener("input", look, { signal });
-    one.addEventListener("compositionend", look, { signal });
-  }
+  field.addEventListener("input", look, { signal });
+  field.addEventListener("compositionend", look, { signal });
 
   document.addEventListener("keydown", (event) => {
     const typing = event.target.matches("input, textarea, select") || event.target.isContentEditable;
@@ -89,7 +84,6 @@ onView((signal) => {
     const at = links.indexOf(document.activeElement);
     if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     const shown = document.querySelector("#query [name=q]") ?? field; // the search page has its own
-    const aboveLinks = results.hidden ? shown : field;
     if (event.key === "/" && !typing) {
       if (!shown.checkVisibility()) document.querySelector("#sidebar").showPopover();
       shown.select();
@@ -99,8 +93,8 @@ onView((signal) => {
       field.focus();
       field.dispatchEvent(new Event("input"));
     } else if (event.key === "ArrowDown" && event.target === field && asking) wantsFirst = true; // the list is for earlier words
-    else if (event.key === "ArrowDown" && ([field, aboveLinks].includes(event.target) || at >= 0)) links[at + 1]?.focus();
-    else if (event.key === "ArrowUp" && at >= 0) (links[at - 1] || aboveLinks).focus();
+    else if (event.key === "ArrowDown" && (event.target === shown || at >= 0)) links[at + 1]?.focus();
+    else if (event.key === "ArrowUp" && at >= 0) (links[at - 1] || shown).focus();
     else return;
     event.preventDefault();
   }, { signal });

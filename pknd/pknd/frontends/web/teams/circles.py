@@ -1,4 +1,4 @@
-"""Views of circles: their list, a circle's start page, and its people.
+"""Views of circles: their list, a circle's start page, its people and its settings.
 
 The web interface calls a circle a team.
 """
@@ -37,6 +37,7 @@ _MAX_NEWS = 200
 _ACTION_ROUTE_PATTERN = (
     "new|add|admit|refuse|remove|admin|role|unlink|accept|delete|leave|join|continue|default|rename"
 )
+_VIEW_AFTER_ACTION = {"new": "", "join": "", "continue": "", "rename": "/settings", "default": "/settings"}
 _PendingNotices = dict[str, list[str]]
 """The warnings from the user's last action in each circle, by the circle's name.
 
@@ -52,6 +53,7 @@ def routes() -> list[WebRoute]:
         get("/", partial(_show_start_page, notices), phone=True),
         get("/circle", partial(_show_circle_home, notices), phone=True),
         get("/circle/people", partial(_show_circle_people, notices), phone=True),
+        get("/circle/settings", partial(_show_circle_settings, notices)),
         get("/circle/notices", _show_circle_notices, phone=True),
         post(f"/circles/{{act:{_ACTION_ROUTE_PATTERN}}}", partial(_handle_action, notices)),
     ]
@@ -144,7 +146,6 @@ async def _show_circle_people(notices: _PendingNotices, request: web.Request) ->
         "circle_people.html",
         notices=await team_notices(request, circle, known_people, is_home=False),
         invitations=[invitation for invitation in invitations if invitation.circle == circle.name],
-        is_default=(await context.social.settings.setting("default_audience")).value == circle.name,
         others=[
             person
             for person in _trusted_people(known_people)
@@ -152,6 +153,23 @@ async def _show_circle_people(notices: _PendingNotices, request: web.Request) ->
         ],
         team_others=[member for member in (_members(team) if team else ()) if member.id not in member_ids],
         sections=[(circles[name], _members(circles[name])) for name in circle.sections if name in circles],
+        **_common_template_context(request, notices, circle, known_people),
+    )
+
+
+async def _show_circle_settings(notices: _PendingNotices, request: web.Request) -> web.StreamResponse:
+    context = request.app[CONTEXT]
+    if (response := await _render_circle_departure_page(request)) is not None:
+        return response
+    circle = await context.social.circles.circle(request.query.get("name", ""), count_copies=False)
+    if not circle.joined:
+        return redirect_to(_circle_address(circle.name))
+    known_people = await context.known_people()
+    return context.render(
+        request,
+        "circle_settings.html",
+        notices=await team_notices(request, circle, known_people, is_home=False),
+        is_default=(await context.social.settings.setting("default_audience")).value == circle.name,
         **_common_template_context(request, notices, circle, known_people),
     )
 
@@ -253,9 +271,7 @@ async def _handle_action(notices: _PendingNotices, request: web.Request) -> web.
     if action == "add" and circle_request.name:
         warnings += _confirm_member_name(await context.known_people(), people[0], circle_request.name)
     notices[circle.name] = warnings
-    return redirect_to(
-        _circle_address(circle.name, "" if action in ("new", "join", "continue") else "/people")
-    )
+    return redirect_to(_circle_address(circle.name, _VIEW_AFTER_ACTION.get(action, "/people")))
 
 
 def _confirm_member_name(known_people: KnownPeople, member: str, name: str) -> list[str]:

@@ -178,7 +178,7 @@ async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.Strea
             return redirect_to("/circles")
         if joining.person is None and makes_private:
             return context.redirect_with_warnings(request, "/people", [PRIVATE_ON_ANSWER])
-        return redirect_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
+        return redirect_to("/people" if joining.person is None else f"/people/{joining.person.id}")
     if len(address.split()) != 1:
         raise FieldError("address", "this is neither an invitation nor an address", "paste the whole message")
     peer = await context.network.peer_list.connect(ConnectRequest(address))
@@ -190,7 +190,7 @@ async def _give_up_join(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     await context.read_form(request)
     abandoned_join = await context.network.joins.give_up(int(request.match_info["number"]))
-    return redirect_to("/circles" if abandoned_join.kind == "circle" else "/people#invite")
+    return redirect_to("/circles" if abandoned_join.kind == "circle" else "/people")
 
 
 def _is_invitation(text: str) -> bool:

@@ -15,7 +15,6 @@ from pkn_protocol.tie_words import describe_removal, describe_ties
 from pknd.frontends.block_plan import plan_block
 from pknd.frontends.web.common.words import Speaker
 from pknd.frontends.web.context import CONTEXT, KnownPeople, WebContext, redirect_to
-from pknd.frontends.web.news.friends import newest_notes, recent_friends
 from pknd.frontends.web.notices.computer import alert_notice
 from pknd.frontends.web.routing import WebRoute, get, post
 from pknd.frontends.web.teams.collections import folder_context
@@ -50,7 +49,7 @@ def routes() -> list[WebRoute]:
 async def _show_people(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
     known_people, invitation_list, join_list, network, holders = await asyncio.gather(
-        context.known_people_with_counts(),
+        context.known_people(),
         context.network.invitations.list_invitations(),
         context.network.joins.list_joins(),
         context.network.peer_list.list_peers(),
@@ -78,7 +77,6 @@ async def _show_people(request: web.Request) -> web.StreamResponse:
         request,
         "people.html",
         near=known_people,
-        newest=await newest_notes(context, await recent_friends(context, known_people)),
         people=people,
         network=network,
         offered_networks=(await context.network.discoverability.describe()).offered

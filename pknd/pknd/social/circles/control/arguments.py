@@ -28,11 +28,7 @@ def validate_circle_name(typed_name: str) -> str:
     """Return a circle's name in normalised form. Raise DomainError if it is invalid or reserved."""
     name = normalize("NFC", " ".join(typed_name.split()))
     if not may_write_circle_name(name) or name.startswith("-"):
-        raise DomainError(
-            ErrorCode.BAD_REQUEST,
-            f"{typed_name[:80]!r} cannot be the name of a team",
-            f"choose one without a slash or very new emoji, of at most {CIRCLE_NAME_BYTES} bytes",
-        )
+        raise _bad_name(f"{typed_name[:80]!r} cannot be the name of a team", name, CIRCLE_NAME_BYTES)
     if name.casefold() in RESERVED_NAMES or name.startswith(("did:", "z6Mk")):
         raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means something else", "choose another name")
     return name
@@ -56,12 +52,14 @@ def validate_member_name(typed_name: str) -> str:
     """Return a member's name in normalised form. Raise DomainError if it is invalid or reserved."""
     name = normalize("NFC", " ".join(typed_name.split()))
     if not name or name != member_name(name) or name.casefold() in RESERVED_NAMES:
-        raise DomainError(
-            ErrorCode.BAD_REQUEST,
-            f"{typed_name[:80]!r} cannot be a name in a team",
-            f"choose one without a slash or very new emoji, of at most {MEMBER_NAME_BYTES} bytes",
-        )
+        raise _bad_name(f"{typed_name[:80]!r} cannot be a name in a team", name, MEMBER_NAME_BYTES)
     return name
+
+
+def _bad_name(problem: str, name: str, max_bytes: int) -> DomainError:
+    is_too_long = len(name.encode(errors="replace")) > max_bytes
+    hint = "choose a shorter one" if is_too_long else "choose another, without a slash or very new emoji"
+    return DomainError(ErrorCode.BAD_REQUEST, problem, hint)
 
 
 def resolve_people(

@@ -1,14 +1,6 @@
 // Saves the choice of where to search as soon as it is made, without leaving the view.
 import { onView } from "./view.js";
 
-/** Shows the choice at the search fields that have no control of their own. */
-function showAtOtherFields(/** @type {HTMLSelectElement} */ choice) {
-  for (const note of document.querySelectorAll("[data-scope-note]")) {
-    note.querySelector("input")?.setAttribute("value", choice.value);
-    note.querySelector("a")?.replaceChildren(choice.selectedOptions[0]?.label ?? "");
-  }
-}
-
 /** Sends the form of the button that serves without scripts. If that fails, the button is shown instead. */
 async function save(/** @type {HTMLButtonElement} */ button, /** @type {string} */ only) {
   const body = new URLSearchParams({ token: button.value, only });
@@ -24,7 +16,6 @@ onView((signal) => {
   let unsavedCount = 0;
   const onChange = () => {
     const only = choice.value;
-    showAtOtherFields(choice);
     unsavedCount++;
     saved = saved.then(() => save(button, only)).finally(() => unsavedCount--);
   };
