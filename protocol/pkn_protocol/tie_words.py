@@ -34,6 +34,6 @@ def describe_ties(person: Person, name: str) -> Iterator[str]:
     if ties.was_friend:
         yield f"{name} keeps your earlier notes for friends, and can still get them from common friends"
     if person.trust is Trust.BLOCKED:
-        yield f"nobody is told of the block, but {name} can notice that your computer refuses theirs"
+        yield f"nobody is told of the block, but {name} can notice that they cannot connect"
         if ties.teams or person.circles or person.former_circles or person.removed_from:
-            yield f"your common teams' computers can notice too, since yours wants only {name}'s work there"
+            yield "your common teams' computers can notice it too"

@@ -54,7 +54,7 @@ async def newest_notes(context: WebContext, friends: Sequence[Person]) -> list[I
 
 
 async def top_folders(context: WebContext, friends: Sequence[Person]) -> list[FriendFolders]:
-    """List the top folders of each friend who has notes outside of teams."""
+    """List the top folders of each friend who has folders outside of teams."""
     rows = []
     for friend in friends:
         request = TreeRequest(author=friend.id, depth=1, limit=1)
@@ -67,7 +67,7 @@ async def top_folders(context: WebContext, friends: Sequence[Person]) -> list[Fr
             )
             for folder in sorted(largest, key=lambda folder: folder.order)
         ]
-        if tree.folders or tree.entries:
+        if links:
             rows.append(FriendFolders(friend, links, len(tree.folders) - len(links)))
     return rows
 
