@@ -119,7 +119,7 @@ async def test_a_page_counts_for_its_first_author_after_a_colleague_has_edited_i
         await anns.send("/write", title="Who has the key?", text="", to="team", kind="question")
         page, _ = await arrived(ben, "List"), await arrived(ben, "Who has the key?")
         await bens.send(f"/items/{page}/edit", title="List", text="- milk", base=page)
-        assert "Ann friend in aero" in await words(bens, "/people")
+        assert "Ann friend in team" in await words(bens, "/people")
         assert [one.items for one in (await ben.network.peer_list.list_peers()).peers] == [2]
         assert "Ann, changed by you" in await words(bens, "/search?q=milk&only=here")
         assert "By Ann; last changed by you" in await words(bens, f"/items/{page}")
