@@ -105,7 +105,7 @@ def _resolve_person(context: click.Context, _: click.Parameter, typed: str | Non
         raise Failure(
             "ambiguous",
             f"'{typed}' is both a name that you gave somebody and a line of the last list",
-            "type the beginning of their key",
+            "type the beginning of their id",
         )
     return person_id
 

@@ -71,10 +71,13 @@ class ReaderWords(NamedTuple):
                 what = "the summary of this version" if is_edited else "its summary"
             sentences.append(f"{subject} {verb} {what}.")
         if unconfirmed:
-            group = f"the other {len(unconfirmed)}" if confirmed else f"any of its {len(unconfirmed)} readers"
+            group = f"the other {len(unconfirmed)}" if confirmed else f"its {len(unconfirmed)} readers"
             if in_full or len(unconfirmed) <= MAX_NAMED_READERS:
                 group = join_with_and([self._with_presence(reader) for reader in unconfirmed])
-            sentences.append(f"pkn cannot tell yet whether it has reached {group}.")
+            if all(reader.online and reader.trusted_you is not False for reader in unconfirmed):
+                sentences.append(f"It is on its way to {group}.")
+            else:
+                sentences.append(f"pkn cannot tell yet whether it has reached {group}.")
         sentences += self._describe_parcels(unconfirmed, in_full=in_full)
         if held_back := [reader for reader in readers if reader.held_back]:
             names = join_with_and(self._names(held_back))

@@ -242,7 +242,7 @@ def test_no_hit_is_no_error(run: Run, daemon: FakeDaemon) -> None:
     daemon.stream("POST", "/v1/query", _result())
     result = run("query", "drag")
     assert (result.exit_code, result.stdout) == (0, "")
-    assert result.stderr == "nothing found for 'drag'; 2 of 3 computers answered\n"
+    assert result.stderr == "nothing found for 'drag'\n"
 
 
 @pytest.mark.needs("posix")

@@ -146,6 +146,15 @@ def test_a_colleagues_items_are_continued_only_after_a_yes(
     assert daemon.body()["continues"] is True
 
 
+def test_only_a_dry_run_lists_many_broken_links(run: Run, daemon: FakeDaemon, tmp_path: Path) -> None:
+    notes = tuple(FileNote(f"/n/{name}.md", f"{name} is lost", names_dead_links=True) for name in "ab")
+    summary = ImportSummary(2, 0, (), {"private": 2}, notes=notes)
+    daemon.stream("POST", "/v1/import", {"event": "summary", "summary": to_json(summary)})
+    [line] = run("import", str(tmp_path), "--yes").stderr.splitlines()
+    assert line.startswith("pkn: 2 files have broken links: pkn import ") and line.endswith(" --dry-run")
+    assert run("import", str(tmp_path), "--dry-run").stderr.count("is lost") == 2
+
+
 def test_a_first_import_asks_for_readers_and_unshown_data_and_says_each_thing_once(
     on_terminal: Terminal, daemon: FakeDaemon, tmp_path: Path
 ) -> None:

@@ -323,7 +323,7 @@ def test_ask_publishes_a_question_and_says_who_may_know(run: Run, ask: Ask, daem
     )
     assert (daemon.body()["query"], daemon.body()["question"]) == ("Why drag?", True)
     assert "Why drag?" in result.stdout and "question" in result.stdout
-    assert "may know the answer: Bea\ufffd, “Cy” (unverified);" in result.stderr
+    assert "may know the answer: Bea\ufffd, “Cy” (unverified)\n" in result.stderr
     assert ask("ask", "-", text="Why?\n\nReally.\n") == to_json(question)
     assert daemon.body()["text"] == "Why?\n\nReally.\n"
 

@@ -8,10 +8,11 @@ from dataclasses import replace
 import pytest
 
 from pkn_protocol.control.backups import WORDS_CONFIRMED, OnlyHere, Safety
+from pkn_protocol.control.circles import Circle, CircleMember
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.discovering import WHO, Expert, Experts, FarExpert
 from pkn_protocol.control.folders import FollowedFolder
-from pkn_protocol.control.people import Announcement, Peers, PeerState, Trust
+from pkn_protocol.control.people import Announcement, Peers, PeerState, People, Trust
 from pkn_protocol.control.query import QueryResult, Suggestion, describe_exclusions
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.status import Alert
@@ -19,7 +20,7 @@ from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.control.work import FileNote
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
-from tests.cli.shapes import ADA, BEA, DETAIL, HIT, ITEM, NOW, PEER, STATUS
+from tests.cli.shapes import ADA, BEA, BEA_PERSON, DETAIL, HIT, ITEM, NOW, PEER, STATUS
 
 Screen = Callable[..., list[str]]
 TWO_DAYS_AGO = NOW - 2 * 86_400_000
@@ -50,22 +51,36 @@ def cells(line: str) -> list[str]:
 
 def test_peers_begins_with_names_and_says_how_and_when(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
     friend = replace(PEER, petname="Bea", trust=Trust.TRUSTED, way="relayed", through="Carla")
-    friend = replace(friend, items=311, trusted_you=True, in_step=True)
+    friend = replace(friend, items=311, trusted_you=True, in_step=True, circles=("aero",))
     absent = replace(friend, petname="Emil", state=PeerState.OFFLINE, last_seen=TWO_DAYS_AGO)
     absent = replace(absent, items=0, trusted_you=False, in_step=False, last_in_step=TWO_DAYS_AGO)
-    absent = replace(absent, author="did:key:z6MkEmilEmilEmil")
+    absent = replace(absent, author="did:key:z6MkEmilEmilEmil", circles=())
     daemon.on("GET", "/v1/peers", Peers((friend, absent), (), Announcement.SEEN))
     lines = screen("peers")
-    assert [cells(line) for line in lines[:4]] == [
-        ["1 of 2 people online"],
-        ["name", "relation", "connection", "in step", "notes", "trusted you"],
-        ["Bea", "friend", "online, through Carla", "yes", "311", "yes"],
-        ["Emil", "friend", "seen 2 d ago", "until 2 d ago", "0", "not yet"],
+    assert [cells(line) for line in lines[:3]] == [
+        ["name", "relation", "state", "items"],
+        ["Bea", "friend, in team aero", "online, through Carla", "311"],
+        ["Emil", "friend", "seen 2 d ago"],
     ]
-    assert lines[4].startswith("Emil has not trusted you yet (last connected 2 days ago)")
+    assert lines[3].startswith("Emil has not trusted you yet (last connected 2 days ago)")
     header, _, piped = map(cells, run("peers").stdout.splitlines())
     assert header == ["device", "name", "person", "trust", "state", "rtt", "items", "found"]
     assert piped[3:5] == ["friend", "seen 2 d ago"]
+
+
+def test_people_and_teams_have_the_table_of_peers(daemon: FakeDaemon, screen: Screen) -> None:
+    friend = replace(BEA_PERSON, petname="Bea", trust=Trust.TRUSTED, circles=("aero",), online=True, items=0)
+    daemon.on("GET", "/v1/people", People((friend,)))
+    header = ["name", "relation", "state"]
+    assert [*map(cells, screen("people"))] == [header, ["Bea", "friend, in team aero", "online"]]
+    founder = CircleMember(ADA, "Ada", admin=True)
+    member = CircleMember(BEA, "Bea", past=False, last_heard=TWO_DAYS_AGO)
+    daemon.on("GET", "/v1/circles/aero", Circle("aero", founder, True, True, (member,), 0))
+    assert [*map(cells, screen("team", "show", "aero")[1:])] == [
+        header,
+        ["you", "admin, founder"],
+        ["Bea", "writer, cannot read earlier pages", "last heard 2 days ago"],
+    ]
 
 
 def test_connect_waits_for_the_name(daemon: FakeDaemon, screen: Screen) -> None:
@@ -132,7 +147,9 @@ def test_query_gives_every_warning_and_one_advice_unless_a_result_is_good(
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     lines = screen("query", "drag", "--timeout", "10")
     assert "· friend · just now" in lines[1]
-    assert " ".join(lines).endswith(" ".join(["1 result; the search went to Carla", *ending]))
+    first_notice = "Carla got these words, and may forward them without your name; --local asks nobody"
+    assert " ".join(lines).endswith(" ".join([*ending, first_notice]))
+    assert " ".join(screen("query", "drag", "--timeout", "10")).endswith(" ".join(ending))
 
 
 @pytest.mark.parametrize(
@@ -218,7 +235,7 @@ def test_a_narrow_screen_tells_a_colleagues_computers_apart(
     laptop = replace(PEER, device="a" * 64, circles=("aero",), member_name="Bea")
     daemon.on("GET", "/v1/peers", Peers((laptop, replace(laptop, device="b" * 64)), (), Announcement.SEEN))
     _, shown = on_terminal("peers", NO_COLOR="1", COLUMNS="40")
-    rows = map(cells, shown.splitlines()[2:])
+    rows = map(cells, shown.splitlines()[1:])
     assert [(row[0], row[-1]) for row in rows] == [("Bea", "a" * 12), ("Bea", "b" * 12)]
 
 

@@ -22,8 +22,7 @@ _VARYING = (
     (r"\b[0-9A-Za-z]{10}\b", "REF"),
     (r"\b\d+(?:\.\d+)? (?:ms|s|min|minutes? ago)\b|just now", "TIME"),
     (r"127\.0\.0\.1:\d+", "ADDRESS"),
-    # The count and the hint of `pkn peers` include other daemons of this computer.
-    (r"\d+ of \d+ \w+ online.*", "COUNT"),
+    # The hint of `pkn peers` includes other daemons of this computer.
     (r"(stranger +online.*\n)[^`]*", r"\1"),
 )
 

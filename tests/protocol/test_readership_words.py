@@ -16,6 +16,9 @@ def test_a_few_readers_are_named() -> None:
     assert WORDS.describe(Readership((BEN, EVE)), is_edited=False) == (
         "pkn cannot tell yet whether it has reached Ben (last connected yesterday) and “Eve” (online now)."
     )
+    assert WORDS.describe(Readership((ANNA, EVE)), is_edited=False) == (
+        "Anna has it. It is on its way to “Eve” (online now)."
+    )
 
 
 def test_many_readers_are_counted_unless_all_are_asked_for() -> None:

@@ -68,7 +68,7 @@ STEPS = (
         "carla",
         "pkn trust {anna} --yes",
         text="They become friends by trusting each other. Each names the other by the `id` from `pkn peers`, "
-        "which is the start of a public key.",
+        "which stands for a public key.",
     ),
     Step("anna", "pkn people {carla} --json", shows=_HAS_TRUSTED, only_waits=True),
     Step("anna", "pkn trust {carla} --yes"),
@@ -83,11 +83,12 @@ STEPS = (
     Step("carla", "pkn people {bea} --json", shows=_HAS_TRUSTED, only_waits=True),
     Step("carla", "pkn trust {bea} Bea --yes"),
     Step("bea", f"pkn {shlex.join(story.PUBLISH)}"),
+    # The short text of a friend's friend comes a moment after its summary.
+    Step("anna", f"pkn {shlex.join(story.QUERY)} --oneline --local", shows="at night", only_waits=True),
     Step(
         "anna",
         f"pkn {shlex.join(story.QUERY)}",
-        # The short text of a friend's friend comes a moment after its summary.
-        shows=r"through Carla · [^·\n]*\n.*starter[\s\S]*Carla and beyond",
+        shows=r"through Carla · [^·\n]*\n.*starter",
         text="Anna has never heard of Bea, but she finds and reads the note.",
     ),
     Step("anna", f"pkn {shlex.join(story.SHOW)}", shows="starter"),

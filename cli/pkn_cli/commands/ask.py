@@ -1,5 +1,6 @@
 """The command `pkn ask`."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -18,10 +19,10 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.team_offer import TeamOffer
 from pkn_cli.text_input import text_from_arguments
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.discovering import (
     SOLVED_LIKE,
     WHO,
-    Expert,
     Experts,
     Related,
     SolvedRequest,
@@ -122,27 +123,18 @@ def _print_solved_questions(app: App, question: str) -> None:
         app.note(sanitized(f'a similar question is solved: "{solved.title}"; to read it: {show_command}'))
 
 
-def _describe_expert(expert: Expert) -> str:
-    name = name_of(expert)
-    return f"{name} ({_describe_evidence(expert.items[0])})" if expert.items else name
-
-
-def _describe_evidence(item: ItemSummary) -> str:
-    verb = "solved" if item.kind == Kind.QUESTION else "wrote"
-    return f'{verb} "{sanitized(item.title)}"'
+def _describe_expert(name: str, items: Sequence[ItemSummary]) -> str:
+    if not items:
+        return name
+    verb = "solved" if items[0].kind == Kind.QUESTION else "wrote"
+    return f'{name} ({verb} "{sanitized(items[0].title)}")'
 
 
 def _print_experts(app: App, question: str, audience: str) -> None:
     reply = app.client.json(WHO, WhoRequest(question, audience=audience, question=True))
     experts = read(Experts, reply)
     others = [expert for expert in experts.people if expert.trust is not Trust.SELF]
-    names = [*map(_describe_expert, others[:_MAX_LISTED_EXPERTS])]
+    names = [_describe_expert(name_of(expert), expert.items) for expert in others]
+    names += [_describe_expert(worded(name_far_expert(far)), far.items) for far in experts.friends_friends]
     if names:
-        more = f" and {len(others) - _MAX_LISTED_EXPERTS} more" if len(others) > _MAX_LISTED_EXPERTS else ""
-        app.note(
-            f"a guess at who may know the answer: {', '.join(names)}{more}; "
-            "it is news to colleagues, and to people who trust you or somebody who vouches for you"
-        )
-    for expert in experts.friends_friends[:_MAX_LISTED_EXPERTS]:
-        name = worded(name_far_expert(expert))
-        app.note(f"a guess: {name}, may know ({_describe_evidence(expert.items[0])})")
+        app.note(f"may know the answer: {summarise_names(names, _MAX_LISTED_EXPERTS)}")

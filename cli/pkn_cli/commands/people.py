@@ -6,19 +6,27 @@ from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.command_hints import typed
-from pkn_cli.output.people import describe_last_seen, known_name, print_person, relationship_label
-from pkn_cli.output.references import person_ref
+from pkn_cli.output.people import (
+    PersonRow,
+    describe_last_seen,
+    describe_relation,
+    known_name,
+    print_people,
+    print_person,
+    relationship_label,
+)
+from pkn_cli.output.references import key_ref, person_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEOPLE, PERSON, People, Person, Trust
 
 
 @command(
     "people",
-    prints="a table of people: reference, name, trust, items, devices, last seen, and whether you vouch "
-    "for them. With PERSON, all details of one person.",
+    prints="a table of people, as pkn peers does. A pipe gets reference, name, trust, items, devices, last "
+    "seen, and whether you vouch for them. With PERSON, all details of one person.",
     examples=["pkn people", "pkn people ada"],
 )
 @click.argument("person", required=False)
@@ -29,8 +37,10 @@ def people(app: App, person: str | None) -> None:
     """
     if person is not None:
         print_person(app.read_result(Person, _look_up(app, person)))
+    elif is_piped():
+        _print_piped_table(app.call_for_result(PEOPLE))
     else:
-        _print_people(app, app.call_for_result(PEOPLE))
+        print_people([_describe_person(person) for person in app.call_for_result(PEOPLE).people])
 
 
 def _look_up(app: App, reference: str) -> JsonObject:
@@ -46,10 +56,20 @@ def _look_up(app: App, reference: str) -> JsonObject:
         return claimant
 
 
-def _print_people(app: App, listing: People) -> None:
-    if not listing.people:
-        app.note(f"no people yet; {typed('peers')} shows who is near")
-        return
+def _describe_person(person: Person) -> PersonRow:
+    items = f"{person.items:,}" if person.items else ""
+    if person.trust is Trust.SELF:
+        return PersonRow(person.name or "no name", "you", "", items)
+    return PersonRow(
+        known_name(person) or "no name",
+        describe_relation(person) + ", vouched for" * person.vouched + ", summaries false" * person.doubted,
+        describe_last_seen(person),
+        items,
+        id="" if person.petname else key_ref(person.id),
+    )
+
+
+def _print_piped_table(listing: People) -> None:
     print_table(
         ["person", "name", "trust", "items", "devices", "seen", "vouched"],
         [
@@ -65,8 +85,6 @@ def _print_people(app: App, listing: People) -> None:
             for person in listing.people
         ],
         flexible=1,
-        shrinkable=(0, 2),
-        droppable=(6, 4, 3),
     )
 
 

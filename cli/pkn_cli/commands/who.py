@@ -32,7 +32,7 @@ from pkn_protocol.control.discovering import (
 )
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.summaries import ItemSummary
-from pkn_protocol.naming import name_by_id, name_far_expert
+from pkn_protocol.naming import name_far_expert
 from pkn_protocol.search.typed_query import read_query
 
 _MAX_NAMES = 3
@@ -101,8 +101,9 @@ def _list_notes(result: Experts) -> list[str]:
     notes = [describe_correction(correction) for correction in result.corrected]
     is_empty = not (result.people or result.friends_friends)
     if is_empty:
-        notes.append(f"no item on this computer is about {result.query!r}")
-        notes.append(f"no other computer was asked; {_describe_query(result.query_would_ask)}")
+        names = summarise_names(result.query_would_ask, _MAX_NAMES)
+        hint = f"; {typed('query')} would ask {names}" if names else ""
+        notes.append(f"no item on this computer is about {result.query!r}{hint}")
     elif result.unknown_words:
         notes.append(f"nobody has written {' or '.join(result.unknown_words)} in an item on this computer")
     if _names_own_item(result):
@@ -110,27 +111,21 @@ def _list_notes(result: Experts) -> list[str]:
     if result.meaning_problem:
         notes.append(result.meaning_problem)
     if audience := _choose_audience(result):
-        notes.append(f"to ask a question that may be passed on: {_ask_onward(audience)}")
+        notes.append(f"to ask: {typed('ask QUESTION --to {} --onward', audience)}")
     return notes
 
 
 def _choose_audience(result: Experts) -> str | None:
     if person := result.person_to_ask:
         return person.author if person.author_claimed else person.author_name
+    if result.friends_friends:
+        expert = result.friends_friends[0]
+        return expert.through if expert.through_claimed else expert.through_name
     return next(iter(result.askable), None)
-
-
-def _ask_onward(audience: str) -> str:
-    return typed("ask QUESTION --to {} --onward", audience)
 
 
 def _describe_count(expert: Expert | FarExpert) -> str:
     return count(expert.matching, "item") if expert.matching else "only partial matches"
-
-
-def _describe_query(names: Sequence[str]) -> str:
-    """Say whom a search would ask."""
-    return f"{typed('query')} would ask {summarise_names(names, _MAX_NAMES) or 'none either'}"
 
 
 def _describe_left_out(total: int, weak_count: int) -> str:
@@ -180,12 +175,9 @@ def _far_lines(layout: _Layout) -> list[str]:
         return []
     lines = ["", "Friends' friends"] if layout.people else ["Friends' friends"]
     for expert in layout.far_people:
-        go_between = worded(name_by_id(expert.through, expert.through_name, claimed=expert.through_claimed))
         key = f"{key_ref(expert.author)}, " if expert.author else ""
         lines.append(f"{worded(name_far_expert(expert))}  {key}{_describe_count(expert)}")
         lines += map(_item_line, expert.items[: layout.max_items])
-        audience = expert.through if expert.through_claimed else expert.through_name
-        lines.append(f"    to ask through {go_between}: {_ask_onward(audience)}")
     return lines
 
 

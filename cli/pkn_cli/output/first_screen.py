@@ -6,9 +6,8 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.hits import head_rows, headline, hit_rows, quoted_rows, tail_rows
-from pkn_cli.output.terminal import dim, terminal_width
-from pkn_cli.output.wrapping import count_free_rows, wrap
+from pkn_cli.output.hits import dim_rows, head_rows, headline, hit_rows, quoted_rows, tail_rows
+from pkn_cli.output.wrapping import count_free_rows
 from pkn_protocol.control.query import Hit
 
 _MIN_HITS = 3
@@ -57,15 +56,15 @@ def all_hits(hits: Sequence[Hit]) -> Screen:
     return Screen(hits, rows[1:])
 
 
-def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str, reach: str = "") -> Screen:
+def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str) -> Screen:
     """Show as much of the hits as fits the terminal beside the lines of `notes`, and a row about the rest.
 
-    Passages get the rows first, and further titles those that remain. The last row ends with `reach`.
+    Passages get the rows first, and further titles those that remain.
     """
     free_rows = count_free_rows(notes, has_gap=False)
     if free_rows is None or not hits:
         return all_hits(hits)
-    painter = _Painter(hits, option_for_all, reach)
+    painter = _Painter(hits, option_for_all)
     limits = _share_rows(painter, free_rows)
     longest_first = (painter.paint(limits, title_count) for title_count in range(len(hits), 0, -1))
     return next((screen for screen in longest_first if len(screen.rows) <= free_rows), painter.paint(limits))
@@ -104,11 +103,10 @@ def _list_bids(hits: Sequence[Hit]) -> Iterator[_Bid]:
 class _Painter:
     """Maker of the screen for given limits on the rows of each passage."""
 
-    def __init__(self, hits: Sequence[Hit], option_for_all: str, reach: str) -> None:
+    def __init__(self, hits: Sequence[Hit], option_for_all: str) -> None:
         self.hits = [hit for hit in hits if not hit.weak]
         self._weak_hits = [hit for hit in hits if hit.weak]
         self._option_for_all = option_for_all
-        self._reach = reach
         self._head = cache(lambda number: head_rows(number + 1, self.hits[number]))
         self._tail = cache(lambda number, limit: tail_rows(self.hits[number], limit))
         self._rows = cache(lambda number, limits: quoted_rows(self.hits[number], limits))
@@ -125,18 +123,12 @@ class _Painter:
         shown = hits[: quoted_count + title_count]
         footer = [headline(rank, hit) for rank, hit in enumerate(shown[quoted_count:], quoted_count + 1)]
         if rest := hits[len(shown) :]:
-            footer += self._count_rows(_describe_rest(rest), f"{self._option_for_all} shows all")
+            footer += dim_rows(f"{_describe_rest(rest)}; {self._option_for_all} shows all")
         elif footer:
-            footer += self._count_rows(count(len(hits), "result"), f"{self._option_for_all} quotes all")
-        elif self._reach:
-            footer += self._count_rows(count(len(hits), "result"))
+            footer += dim_rows(f"{count(len(hits), 'result')}; {self._option_for_all} quotes all")
         if footer:
             rows += ["", *footer]
         return Screen(shown, rows[1:], counts_rest=bool(footer))
-
-    def _count_rows(self, *clauses: str) -> list[str]:
-        text = "; ".join(filter(None, (*clauses, self._reach)))
-        return [dim(row) for row in wrap(text, terminal_width() or len(text))]
 
     def is_whole(self, slot: _Slot, limits: _Limits) -> bool:
         """Tell whether a higher limit would add no row, neither to a passage nor to its hit's comment."""

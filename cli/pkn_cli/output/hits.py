@@ -76,7 +76,7 @@ def hit_rows(rank: int, hit: Hit) -> list[str]:
 
 def head_rows(rank: int, hit: Hit) -> list[str]:
     """Return a row with a result's rank, reference and title, and those with its author, age and tags."""
-    return [headline(rank, hit), *_indented(_dim_rows(_SEPARATOR.join(_list_hit_details(hit))))]
+    return [headline(rank, hit), *_indented(dim_rows(_SEPARATOR.join(_list_hit_details(hit))))]
 
 
 def quoted_rows(hit: Hit, limits: Sequence[int | None]) -> list[str]:
@@ -110,13 +110,13 @@ def tail_rows(hit: Hit, max_passage_rows: int | None = None) -> list[str]:
         if hit.text_parts:
             parts = " + ".join(f"{sanitized(name)} {value:.3g}" for name, value in hit.text_parts.items())
             factors += f"; text is {parts}"
-        rows += _dim_rows(f"score {hit.score:.3g}: {factors}")
+        rows += dim_rows(f"score {hit.score:.3g}: {factors}")
         if hit.signals:
             shares = ", ".join(f"{sanitized(name)} {value:+.3g}" for name, value in hit.signals.items())
-            rows += _dim_rows(f"signals of text: {shares}")
+            rows += dim_rows(f"signals of text: {shares}")
         if hit.moves:
             moves = ", ".join(f"{sanitized(name)} {places:+}" for name, places in hit.moves.items())
-            rows += _dim_rows(f"places up or down: {moves}")
+            rows += dim_rows(f"places up or down: {moves}")
     return _indented(rows)
 
 
@@ -124,7 +124,7 @@ def _indented(rows: Sequence[str]) -> list[str]:
     return [INDENT + row for row in rows]
 
 
-def _dim_rows(text: str) -> list[str]:
+def dim_rows(text: str) -> list[str]:
     return [dim(row) for row in wrap(text, prose_width() - len(INDENT))]
 
 

@@ -1,6 +1,7 @@
 """Formatting of people for a terminal: their details, their relationship to the user, and advice on trust."""
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count, describe_absence
@@ -8,10 +9,45 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_argument, person_name
 from pkn_cli.output.relationships import describe_their_trust
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.tables import print_fields
+from pkn_cli.output.tables import print_fields, print_table
 from pkn_protocol.control.discovering import Expert
 from pkn_protocol.control.people import Peer, PeerState, Person, Ties, Trust
 from pkn_protocol.tie_words import describe_ties
+
+
+class PersonRow(NamedTuple):
+    """A person's cells in a table of people. The fields' names are the headers."""
+
+    name: str
+    relation: str
+    state: str
+    items: str = ""
+    knows_about: str = ""
+    id: str = ""
+
+
+def print_people(rows: Sequence[PersonRow]) -> None:
+    """Print the table of `pkn peers`, `pkn people` and `pkn team show`, without its empty columns."""
+    columns = [column for column in PersonRow._fields if any(getattr(row, column) for row in rows)]
+    # A command needs the id, so it is neither cut nor dropped.
+    cuttable = [columns.index(name) for name in ("knows_about", "relation", "name") if name in columns]
+    print_table(
+        [column.replace("_", " ") for column in columns],
+        [[getattr(row, column) for column in columns] for row in rows],
+        flexible=0,
+        shrinkable=cuttable,
+        droppable=[columns.index(name) for name in ("items", "knows_about", "relation") if name in columns],
+    )
+
+
+def describe_relation(person: Person | Peer) -> str:
+    """Say what a person is to the user. Unlike `relationship_label`, it also names a friend's teams."""
+    parts = [relationship_label(person)]
+    if person.trust is Trust.TRUSTED and person.circles:
+        parts.append(distance_label(None, circles=person.circles))
+    if person.trust is Trust.NONE and person.trusted_you and not person.untrusted:
+        parts.append("has trusted you")
+    return ", ".join(parts)
 
 
 def print_person(person: Person, *, show_key: bool = True) -> None:
@@ -61,7 +97,7 @@ def _self_given_name(person: Person) -> str:
 
 def trust_line(person: Person) -> str:
     """Describe in one line how the user trusts a person, how distant they are, and who vouches for them."""
-    parts = [relationship_label(person)]
+    parts = [describe_relation(person)]
     if person.untrusted:
         parts.append("not trusted by you")
     if person.doubted:

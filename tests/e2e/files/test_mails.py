@@ -268,7 +268,7 @@ def test_attachments_pass_the_check_one_by_one(anna, bea, tmp_path) -> None:
     }
     folder = write(tmp_path / "notes", {name: bytes(message) for name, message in files.items()})
     report = anna.run("import", str(folder), "--yes").stderr
-    assert f"{Path('opaque.eml/old.doc')} gets no new readers" in report
+    assert f"{Path('opaque.eml/old.doc')} was not shared" in report
     assert '"id_rsa" is not attached' in report
     assert received(bea) == ["Opaque", "Token", "Zip"]
     assert "GitHub token" in anna.run("publish", "-", text=str(files["link.eml"])).stderr

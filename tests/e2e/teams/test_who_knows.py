@@ -152,7 +152,7 @@ def test_screens_keep_the_best_in_sight(office):
     assert ben.run("questions").stdout.count("Who ") == 13
     assert long_question in " ".join(terminal_rows(cleo, "news", "--all", rows=99))
     settle(60)  # Colleagues who joined by a link meet after a while.
-    names = [row.split()[0] for row in terminal_rows(ben, "peers")[2:4]]
+    names = [row.split()[0] for row in terminal_rows(ben, "peers")[1:3]]
     assert names == ["Anna", "Cleo"]
 
 

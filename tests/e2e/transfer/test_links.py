@@ -106,7 +106,8 @@ def test_the_import_names_a_dead_link_and_writes_each_note_once(harbour: Harbour
         '1 link leads to no imported file: "lost/rules.md"'
     ]
     again = harbour.anna.pkn("import", str(harbour.top), "--yes")
-    assert (again["imported"], again["linked"]) == (0, 0)
+    assert (again["imported"], again["linked"], again["notes"]) == (0, 0, [])
+    assert harbour.anna.pkn("import", str(harbour.top), "--dry-run")["notes"] == harbour.summary["notes"]
     named = ids(harbour.bruno)
     for title, other in (
         ("Net rules", "Boat rules"),

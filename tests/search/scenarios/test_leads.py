@@ -129,7 +129,8 @@ def test_who_names_three_friends_friends_through_one_partner_below_the_known_peo
     assert "Kilns" in piped.stdout and "through Carla" not in piped.stdout
     printed = piped.stderr
     assert printed.count("Bea") == 1 and "“Bea” (unverified), through Carla" in printed
-    advice = printed.split("to ask through Carla: pkn ")[1].splitlines()[0]
+    advice = printed.split("to ask: pkn ")[1].splitlines()[0]
+    assert "--to Carla" in advice
     anna.pkn(*advice.split())
     settle()
     assert "QUESTION" in listed(carla)

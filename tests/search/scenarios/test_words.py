@@ -132,12 +132,9 @@ def test_words_that_no_text_keeps_are_named(ann: InsideNode) -> None:
     assert "too common to search for: the" in ann.run("query", "the").stderr
     assert "too common" in ann.run("query", "don't").stderr
     assert "two characters or more" in ann.run("query", "日").stderr
-    assert "no other computer was asked; pkn peers shows" in ann.run("query", "zyzzogeton").stderr
-    assert (
-        ann.run("query", "zyzzogeton", "--local")
-        .stderr.splitlines()[0]
-        .endswith("no other computer was asked")
-    )
+    nothing = "nothing found for 'zyzzogeton' on this computer\n"
+    assert ann.run("query", "zyzzogeton").stderr == f"{nothing}to see who is near: pkn peers\n"
+    assert ann.run("query", "zyzzogeton", "--local").stderr == nothing
 
 
 @pytest.mark.slow

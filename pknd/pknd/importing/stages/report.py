@@ -38,7 +38,7 @@ from pknd.importing.scan import ImportScan, describe_failure
 from pknd.importing.stages.apply import AppliedImport
 from pknd.importing.stages.decide import Action, ImportPlan
 from pknd.importing.stages.read import ReadFiles
-from pknd.importing.structure.relinking import dead_link_notes
+from pknd.importing.structure.relinking import dead_link_notes, stored_dead_links
 from pknd.importing.unchosen import explain_private_files, find_unchosen_paths
 from pknd.items.contents.findings import UNCLEANED
 from pknd.items.sources.erased_words import ERASED_NOTICE
@@ -131,6 +131,13 @@ def report(
         *store.read_blocking(lambda db: sent_copy_notes(db, people, gone_items)),
         *store.read_blocking(lambda db: list(dead_link_notes(db, people, scan, imported))),
     )
+    if job.request.dry_run and not imported:
+        # The import that brought these files has only counted their broken links, and has named the dry run.
+        notes += store.read_blocking(
+            lambda db: tuple(
+                note for root in job.folders for note in stored_dead_links(db, store.files, root)
+            )
+        )
     audiences = {file.audience for file in imported.values()}
     keeps_metadata = job.request.keep_metadata or job.publisher.keep_metadata
     return ImportSummary(

@@ -48,7 +48,7 @@ from pknd.storage.store.sources.source_files import Source, SourceFile, source_a
 
 _MAX_LISTED_LINKS = 5
 _MAX_NOTES_WITH_DEAD_LINKS = 200
-"""The most notes of a followed folder that its report reads for their links."""
+"""The most notes of a folder that its report reads for their links."""
 _NON_FILE_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|\d{1,3}\]\])")
 """Matches URLs with a scheme, and citations such as [[1]]."""
 _BATCH_FILES = 100
@@ -119,7 +119,7 @@ def dead_link_notes(
 
 
 def stored_dead_links(db: sqlite3.Connection, files: BlockFiles, folder: Path) -> Iterator[FileNote]:
-    """Yield a warning for each note of a followed folder whose stored version has links that lead nowhere."""
+    """Yield a warning for each note of a folder whose stored version has links that lead nowhere."""
     for source in with_link_state(db, folder, LinkState.DEAD, _MAX_NOTES_WITH_DEAD_LINKS):
         version = current_version(db, source.item)
         if version is None or (parsed := parse_stored_text(db, files, version.record)) is None:

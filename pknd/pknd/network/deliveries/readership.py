@@ -120,10 +120,11 @@ def read_last_note(db: sqlite3.Connection, view: PeopleView, online: Collection[
     readership = _read_readership(db, view, online, version.id)
     if readership is None:
         return None
-    # The list names missing trust by itself.
-    readership = replace(
-        readership, readers=tuple(replace(reader, trusted_you=None) for reader in readership.readers)
+    # The list names missing trust by itself. It is needed only to say why a connected reader gets nothing.
+    readers = (
+        reader if reader.online else replace(reader, trusted_you=None) for reader in readership.readers
     )
+    readership = replace(readership, readers=tuple(readers))
     title = body_of(version).title
     return LastNote(cid_text(version.item_id), title, readership, is_edited=version.item is not None)
 
