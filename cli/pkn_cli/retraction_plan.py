@@ -47,7 +47,9 @@ def retraction_plan_lines(plan: RetractSummary, request: RetractRequest) -> Iter
         yield f"  and {count(unlisted_count, 'other')}"
     yield f"{count(len(plan.items), 'item')}: {', '.join(_audience_counts(plan))}"
     for note, number in Counter(note for item in plan.items for note in item.notes).items():
-        yield sanitized(note if len(plan.items) == 1 else f"{count(number, 'item')}: {note}")
+        yield sanitized(
+            note if len(plan.items) == 1 else f"{'each of ' * (number > 1)}{count(number, 'item')}: {note}"
+        )
     yield from map(sanitized, plan.warnings)
     yield from attachment_lines(plan.attachments)
     yield from finality_lines(plan, request)
@@ -108,7 +110,7 @@ def _audience_counts(plan: RetractSummary) -> Iterator[str]:
             people = count(plan.readers, "trusted person", "trusted people") if plan.readers else "nobody yet"
             yield f"{number} shared with {people}"
         elif audience.startswith("did:key:"):
-            yield f"{number} sent to the author of a sealed item"
+            yield f"{number} sent to another item's author"
         else:
             yield f"{number} {sanitized(audience)}"
 
@@ -138,10 +140,12 @@ def print_trashed_items(
     if items:
         refs = ["ITEM"] if are_many else [item_ref(item) for item in items]
         command = restore_command if are_many and restore_command else typed("trash restore {}", refs)
-        app.advise("restore", f"to bring it back: {command}")
+        advice = f"to undo: {command}"
         if not is_erased:
-            command = erase_command if are_many and erase_command else typed("erase {}", refs)
-            app.advise("erase", f"to erase it: {command}")
+            advice += (
+                f"; to erase: {erase_command if are_many and erase_command else typed('erase {}', refs)}"
+            )
+        app.advise("restore", advice)
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

@@ -138,11 +138,12 @@ def change_selection(app: App, request: SelectionRequest, outcome: str) -> None:
 def restore_selection(app: App, request: RestoreSelectionRequest) -> None:
     """Show what would leave the trash, ask once, restore it and summarise that."""
     should_ask = not (request.confirmed or request.dry_run) and can_ask()
+    hint = "; a team's folder needs --team NAME" if request.folder and not request.circle else ""
     if request.dry_run or should_ask:
         reply = run_with_progress(app, RESTORE_SELECTION, replace(request, dry_run=True), "planning")
         plan = read(SelectionChanged, reply)
         if not plan.changed:
-            print_summary(app, reply, "restored", was_asked=False)
+            print_summary(app, reply, "restored", was_asked=False, hint=hint)
             return
         print_plan(app, reply, dry_run=request.dry_run)
         if request.dry_run:
@@ -150,7 +151,7 @@ def restore_selection(app: App, request: RestoreSelectionRequest) -> None:
         confirm("Go on?", otherwise="nothing was restored")
         request = replace(request, confirmed=True, shown=plan.shown)
     reply = run_with_progress(app, RESTORE_SELECTION, request, "restoring")
-    print_summary(app, reply, "restored", was_asked=should_ask)
+    print_summary(app, reply, "restored", was_asked=should_ask, hint=hint)
 
 
 def ask_to_go_on(
@@ -188,7 +189,8 @@ def staying_lines(items: Sequence[UnmovedItem]) -> list[str]:
     return lines
 
 
-def print_summary(app: App, reply: object, outcome: str, *, was_asked: bool) -> None:
+def print_summary(app: App, reply: object, outcome: str, *, was_asked: bool, hint: str = "") -> None:
+    """Count what has changed. `hint` is for the case that nothing was selected."""
     result = read(SelectionChanged, reply)
     left = (*result.failed, *result.staying)
     if app.json:
@@ -199,7 +201,7 @@ def print_summary(app: App, reply: object, outcome: str, *, was_asked: bool) -> 
         parts += [f"{len(left):,} left out"] if left else []
         app.say(sanitized(", ".join(parts)))
     else:
-        app.say("no item is selected, so nothing was changed")
+        app.say(f"no item is selected, so nothing was changed{hint}")
     for line in (*staying_lines(result.failed if was_asked else left), *result.warnings):
         app.tell(line)
     if result.failed:

@@ -44,7 +44,7 @@ PARCELS = Consent(
     occasion="helper",
     label="Leave what I write with a helper, for people who are offline",
     question="May {helpers} pass on what you write to people who are offline?",
-    notice="pkn leaves parcels for offline readers with helpers, who learn whom you write to.",
+    notice="Helpers keep your encrypted writing for offline readers, and learn whom you write to.",
     details="A helper that you trust, or that is an admin of your team, then keeps your answers, comments, "
     "notes for named people and new keys in parcels that it cannot open. "
     "It learns for whom you leave something, its size and its time.",

@@ -605,7 +605,7 @@ def test_retract_without_a_terminal_needs_a_yes(run: Run, ask: Ask, daemon: Fake
     assert refused.exit_code == 2
     assert "pkn retract x --yes" in refused.stderr
     assert daemon.asked == []
-    assert run("rm", "x", "--yes").stdout == "h2kq7xmv3a  retracted, 2 versions deleted here\n"
+    assert run("rm", "x", "--yes").stdout == "h2kq7xmv3a  retracted\n"
     assert ask("retract", "x", "--yes")["versions"] == 2
 
 

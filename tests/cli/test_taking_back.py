@@ -25,7 +25,7 @@ def test_several_are_one_request_and_one_line(run: Run, ask: Any, daemon: FakeDa
     _answer(daemon, "public", "trusted")
     gone = tmp_path / "gone"
     result = run("retract", "abcd2345", "efgh2345", str(gone), "--yes")
-    assert (result.exit_code, result.stdout) == (0, "2 items retracted, 4 versions deleted here\n")
+    assert (result.exit_code, result.stdout) == (0, "2 items retracted\n")
     assert daemon.body() == {
         "items": ["abcd2345", "efgh2345"],
         "paths": [str(gone)],
@@ -69,7 +69,7 @@ def test_a_name_that_is_an_item_and_a_file_is_asked_about(
     assert run("retract", "deed", "--yes").exit_code == 0
     assert daemon.body()["paths"] == [str(tmp_path / "deed")]
     daemon.on("DELETE", "/v1/items/feed", Retracted(ITEM, ITEM, 2))
-    assert "2 versions" in run("retract", "feed", "--yes").stdout
+    assert "retracted" in run("retract", "feed", "--yes").stdout
 
 
 def test_an_import_offers_to_retract_what_went_too_far(

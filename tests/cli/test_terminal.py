@@ -38,7 +38,7 @@ def test_trust_takes_a_name_that_one_person_claims(daemon: FakeDaemon, on_termin
     status, shown = on_terminal("trust", "Bea", typed="y\n", COLUMNS="80")
     assert status == 0, shown
     assert "six words that they read out" in shown and "“Bea” (unverified)" in shown.partition("[y/N]")[0]
-    assert '11 notes, 1 file so far, such as "Drag"' in " ".join(shown.split())
+    assert 'so far 11 notes, 1 file, such as "Drag"' in " ".join(shown.split())
     # Trusted now, they have that name, and no key is shown beyond what one may type.
     assert "claimed" not in shown.partition("[y/N]")[2] and "did:key" not in shown
     # Anybody can claim a name: it counts for nothing where nobody compares the words.

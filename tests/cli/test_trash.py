@@ -34,6 +34,9 @@ def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: 
         settle()
 
         assert ann.run("trash", "add", door, gate).stdout.count("put into the trash") == 2
+        again = ann.run("trash", "add", "Gate")
+        assert again.returncode == 1 and "is in the trash" in again.stderr
+        assert "needs --team" in ann.run("trash", "restore", "kitchen/", "--yes").stdout
         assert "Gate" in ann.run("trash", "list", "--circle", "aero").stdout
         assert [one["item"] for one in ann.pkn("trash", "restore", door, "gate")["items"]] == [door, gate]
         assert ann.pkn("trash", "list")["items"] == []

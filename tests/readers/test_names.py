@@ -84,12 +84,12 @@ def test_a_typed_name_means(case):
 
 
 REFUSALS = {
-    "an unknown name": (people(), "friends", "there is no audience 'friends'"),
-    "no name": (people(), "", "there is no audience ''"),
+    "an unknown name": (people(), "friends", "'friends' is none of your friends"),
+    "no name": (people(), "", "'' is none of your friends"),
     "an empty list": (people(), ", ,", "nobody is named"),
     "a team in a list": (people(), "Ben, staff", "'staff' is not one"),
-    "an unknown list's id": (people(reader_sets={}), AUDIENCES["Ben+Carla"], "there is no audience"),
-    "too short a key": (people(), key_start(DORA, 7), "there is no audience"),
+    "an unknown list's id": (people(reader_sets={}), AUDIENCES["Ben+Carla"], "is none of your friends"),
+    "too short a key": (people(), key_start(DORA, 7), "is none of your friends"),
     "two teams": (people(CHOIR, CARLAS_CHOIR), "choir", "2 teams match"),
     "a team and a person": (people(team("Ben", CARLA, ME)), "Ben", "is a team and a person"),
     "a team that somebody has named like a list": (people(LIKE_A_LIST), "Ben, Carla", "names several people"),
@@ -102,7 +102,7 @@ REFUSALS = {
     "a colleague named like a team to join": (
         people(joinable_circles=by_id(team("Dora", BEN, ME))),
         "Dora",
-        "there is no audience",
+        "is none of your friends",
     ),
 }
 
@@ -170,7 +170,7 @@ def test_a_person_is_labelled_by_key_only_if_the_name_means_somebody_else():
 def test_a_name_of_both_a_team_and_a_person_offers_both():
     with pytest.raises(DomainError) as refusal:
         find_audience(people(team("Ben", CARLA, ME)), "Ben")
-    assert refusal.value.hint == "type Carla/Ben or the person's key"
+    assert refusal.value.hint == "type Carla/Ben or the person's id"
 
 
 @pytest.mark.parametrize(

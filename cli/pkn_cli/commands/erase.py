@@ -13,7 +13,7 @@ from pkn_protocol.control.work import RetractRequest
 
 @command(
     "erase",
-    prints="the item's reference and how many versions were deleted here; for several items, the totals.",
+    prints="the item's reference, or the number of erased items.",
     examples=[
         "pkn erase h2kq7xmv3a",
         "pkn erase h2kq7xmv3a@3 --others --yes",

@@ -122,8 +122,8 @@ def new(
     """Make an invitation for one person, or a link for a team.
 
     Send it to them, or let them scan the code. They type pkn join with it. Then you both trust each other:
-    each can read what the other publishes to trusted people, earlier items too. A terminal first shows yours,
-    and offers to make them private.
+    each can read what the other publishes to trusted people, earlier items too. A terminal first counts
+    yours, and offers to make them private if you say no.
 
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
@@ -136,7 +136,7 @@ def new(
     internet. If a computer of yours is a connected helper, that server admits the guest instead. Undo: pkn
     invite remove.
     """
-    makes_private = circle is None and offer_to_make_private(app)
+    makes_private = circle is None and offer_to_make_private(app, name)
     ask_consents(app)
     request = InviteRequest(minutes, name, addresses, circle, reader, uses)
     if makes_private:

@@ -120,7 +120,7 @@ def _read_invitation_text(source: str) -> str:
 
 
 def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | None, *, yes: bool) -> None:
-    makes_private = not yes and is_friend_invitation(invitation) and offer_to_make_private(app)
+    makes_private = not yes and is_friend_invitation(invitation) and offer_to_make_private(app, name)
 
     def send(confirmed: bool) -> Json:
         with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
@@ -200,8 +200,6 @@ def _print_team_welcome(app: App, circle: Circle, *, may_ask: bool) -> None:
     question = f"Publish to {name} whenever you name no other readers?"
     if may_ask and can_ask() and click.confirm(question, err=True):
         app.client.call(SET_SETTING.of("default_audience"), SettingRequest(circle.name))
-    else:
-        app.note(f"to publish there by default: {typed('config set default_audience {}', circle.name)}")
 
 
 def _print_problems(joining: Joining) -> None:

@@ -146,7 +146,7 @@ def _move_selection(
         if folder is None:
             raise click.UsageError("name a new folder, or give --to")
     if any(word.endswith(("/", os.sep)) for word in words[: None if audience is None else 1]):
-        raise click.UsageError("a folder moves by itself; with --to, --folder names a team's new folder")
+        raise click.UsageError("move one folder at a time; to move items into one, give it by --folder")
     items = [resolve_item(word) for word in words]
     if audience is not None:
         items[1:] = [_find_unmistakable_item(app, word) for word in items[1:]]

@@ -11,7 +11,7 @@ from pkn_protocol.control.work import RetractRequest
 
 @command(
     "retract",
-    prints="each item's reference, and whether it is in the trash or how many versions were deleted here.",
+    prints="each item's reference, and whether it is in the trash or gone for good.",
     examples=[
         "pkn retract h2kq7xmv3a",
         "pkn retract h2kq7xmv3a k5wd3nqz7e --yes",

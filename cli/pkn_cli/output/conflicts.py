@@ -16,11 +16,7 @@ def conflict_lines(item: ItemDetail) -> Iterator[str]:
         unmerged_refs = [item_ref(head) for head in item.heads if head not in (item.shown or (item.id,))]
         yield f"this text lacks {', '.join(unmerged_refs)}"
     if item.conflicts:
-        conflicts_text = f"{count(item.conflicts, 'place')} with more than one wording"
-        if len(item.shown) > 1:
-            yield f"{len(item.shown)} current versions, and {conflicts_text}; to choose: {merge_command}"
-        else:
-            yield f"{conflicts_text}; to choose: {typed('edit {}', item_ref(item.item))}"
+        yield f"{count(item.conflicts, 'place')} with more than one wording; to choose: {merge_command}"
     if item.awaited:
         names = " and ".join(name_of(contributor) for contributor in item.awaited)
         yield f"a change by {names} is on its way; this is the text without it"

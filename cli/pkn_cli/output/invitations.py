@@ -85,7 +85,6 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
             f"send this code to {guests}, who types: {join_command}; "
             f"it {describe_uses(invitation)}, until {format_time(invitation.expires)}"
         )
-        app.note("further guests wait for an admin's yes" + "; --uses N admits more" * (invitation.uses == 1))
         if invitation.reader:
             app.note("they join as readers, who comment and suggest but cannot edit")
         remove_command = typed("invite remove {}", invitation.number)

@@ -89,6 +89,8 @@ class StatusReport(AlertList):
             if is_chosen or (consent.occasion == "helper" and not parcels.needs_answer):
                 continue
             is_on = consent in self._people.view.default_consents
+            if is_on and consent.occasion == "friend" and len(self._people.view.trusted) < 2:
+                continue  # A single friend can be told of no other.
             question = consent.question.format(helpers=join_with_and(parcels.helpers))
             yield OpenConsent(setting, is_on, consent.notice if is_on else question, consent.details)
 

@@ -135,7 +135,9 @@ def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> Sto
             if trashed := items_with_title(db, " ".join(title.split()), trashed=True):
                 next_step = NextStep(Step.RESTORE_ITEM, {"item": title})
                 candidates = tuple(describe_title_match(db, page) for page in trashed[:MAX_CANDIDATES])
-                raise DomainError(error.code, f"{title!r} is in the trash", next_step, candidates) from None
+                raise DomainError(
+                    ErrorCode.NO_SUCH_ITEM, f"{title!r} is in the trash", next_step, candidates
+                ) from None
             nearest = items_with_stem(db, title, MAX_CANDIDATES) or _find_nearest(db, title, PrivateItems.ALL)
             error.candidates = tuple(describe_title_match(db, match) for match in nearest)
             raise

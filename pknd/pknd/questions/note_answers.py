@@ -295,7 +295,7 @@ class NoteAnswers:
         if is_own_work(db, parse_cid(note.item), view.me):
             return
         if version is None or not is_own_team_page(db, version.record, view):
-            problem = f"{note.title!r} may have another person's words, or a team's"
+            problem = f"others may have written parts of {note.title!r}, so you cannot send a copy"
             raise DomainError(ErrorCode.NOT_YOURS, problem, "answer in your own words")
 
     async def _read_own_note(self, ref: str, section: str | None) -> tuple[Cid, str, Mapping[str, str]]:

@@ -547,7 +547,7 @@ def test_what_was_retracted_by_import_or_path_is_erased_the_same_way(anna, tmp_p
     note_with_picture(anna, folder, audience)
     selection = str(folder) if by_path else "--import"
     told = anna.run("retract", selection, "--yes").stderr
-    assert re.search(rf"to erase it: pkn .*erase {re.escape(selection)}", told)
+    assert re.search(rf"to erase: pkn .*erase {re.escape(selection)}", told)
     anna.pkn("erase", selection, "--yes")
     assert kinds_held(anna) == {"retraction"}
 
@@ -593,7 +593,7 @@ def test_a_terminal_asks_before_readers_lose_an_item(anna):
         anna.publish(f"# {to}\n", "--to", to) for to in ("private", "public", "trusted")
     )
     assert "?" not in on_terminal(anna, "trash", "add", private, typed="n")
-    assert "Put it into the trash?" in on_terminal(anna, "trash", "add", first, typed="n", check=False)
+    assert "Put into the trash?" in on_terminal(anna, "trash", "add", first, typed="n", check=False)
     assert trash(anna) == ["private"]
     on_terminal(anna, "trash", "add", first, typed="y")
     on_terminal(anna, "trash", "add", second, "--yes", typed="n")

@@ -100,7 +100,7 @@ def test_one_more_name_moves_the_item_after_the_files_changes(trio, tmp_path):
         on_terminal(anna, "publish", path, *TO_BOTH, typed="")
     settle()
     assert not reads(ben, "sunday") and not reads(carla, "plan")
-    assert "links to it keep working" in on_terminal(anna, "publish", path, *TO_BOTH, typed="y")
+    assert "will be for" in on_terminal(anna, "publish", path, *TO_BOTH, typed="y")
     settle()
     assert [item["title"] for item in ben.pkn("list")["items"]] == ["Plan"]
     assert reads(carla, "sunday") and not carla.files_with(b"teapot")

@@ -63,6 +63,7 @@ TRIED_LATER: dict[str, Any] = {
 }
 # Enter agrees to these, since they complete what she has just asked for. A script shares less.
 ENTER_AGREES = {"commands.ask.ask", "commenting._confirm", "note_pictures.ask_to_attach"}
+ENTER_AGREES.add("trust_preview.offer_to_make_private")  # A script goes on too.
 # The other questions on readers, and what becomes of each where nobody can be asked.
 OTHERS_ON_READERS = {
     "commands.ask.ask": "the question is not passed on",

@@ -118,7 +118,7 @@ def test_an_import_asks_about_drawings_and_names_lists_once(tmp_path):
 
         def named(*options):
             report = " ".join(new.run("import", str(notes), *options).stderr.split())
-            return set(re.findall(r"([\w.]+)(?: was limited to fewer readers|: it is still for)", report))
+            return set(re.findall(r"([\w.]+)(?: was marked private|: it is still for)", report))
 
         assert named("--dry-run") == named() == {"plan.excalidraw.md", "knee.svg", "links.json"}
         assert named("--prune", "--yes") == {"plan.excalidraw.md", "knee.svg"}

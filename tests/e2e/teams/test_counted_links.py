@@ -70,7 +70,7 @@ def test_further_guests_wait_and_are_admitted_or_refused(tmp_path):
         assert bea.run("team", "admit", "works", id_of(sam)).returncode == 1
         # Anybody can call herself Sam.
         by_name = anna.run("team", "admit", "works", "Sam")
-        assert by_name.returncode == 1 and "by the key" in by_name.stderr and "trust" not in by_name.stderr
+        assert by_name.returncode == 1 and "by the id" in by_name.stderr and "trust" not in by_name.stderr
         unasked = anna.run("team", "admit", "works", "--all")
         assert unasked.returncode == 1 and "--yes" in unasked.stderr and waiting(anna) == ["Sam", "Tom"]
 

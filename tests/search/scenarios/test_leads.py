@@ -390,6 +390,7 @@ def test_the_browser_tells_or_asks_once_and_the_choice_holds_on_all_computers(
         if is_upgraded:
             run(carla.inside.env.store.write(ON_BY_DEFAULT[LEADS].remove))
         link(carla, bea)
+        carla.pkn("trust", did_key(Person("Dora").author), "--yes")
         run(join(laptop.inside, carla.inside))
         with running(laptop):
             laptop.connect(carla)

@@ -121,7 +121,7 @@ def _describe_fate(
         reason = ", since others wrote on it" if has_other_authors(db, people, state_of(db, item.id)) else ""
         yield f"{title} stays with {old_readers}{reason}, and a separate copy is for {new_readers}"
     else:
-        yield f"{title} will be for {new_readers}, and links to it keep working"
+        yield f"{title} will be for {new_readers}"
     if plan.audience == PUBLIC:
         yield _PUBLIC_WARNING
         if item.audience in people.circles and not is_copy:

@@ -333,7 +333,7 @@ def _plan_trash(state: ItemState, view: PeopleView) -> Erasure:
         )
     if not state.heads:
         raise DomainError(ErrorCode.CONFLICT, "it has moved, so nothing is left to trash")
-    note = "goes into the trash for all members; nothing is erased, and any writer can bring it back"
+    note = "it goes into the trash for all members; nothing is erased, and any writer can bring it back"
     return Erasure(state, DeletionOutcome.TRASHED, moves_to_trash=True, notes=(note,))
 
 
@@ -353,7 +353,7 @@ def _plan_trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleV
         f", and loses {count_losses(db, own_versions).words('old version')} of yours" if own_versions else ""
     )
     notes = (
-        f"goes into the trash for all members{lost_versions_phrase}",
+        f"it goes into the trash for all members{lost_versions_phrase}",
         "the current text, the "
         f"comments{f' and the versions by {other_authors}' if other_authors else ''} stay;"
         " only an admin can erase these",

@@ -98,7 +98,7 @@ def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> 
 def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people: PeopleView) -> str:
     eraser = finder.deletion_of(lost_record).author
     if is_automatic(finder.deletion_of(lost_record)):
-        return "> You wrote this on something that was withdrawn. This copy is private."
+        return "> You wrote this on a question, answer or note that was taken back. This copy is private."
     if is_device_removal(finder.deletion_of(lost_record)):
         return "> You wrote this on something that went with a removed computer. This copy is private."
     if eraser == people.me:

@@ -92,7 +92,7 @@ def no_such_folder_error(path: str, renamed: str | None = None) -> DomainError:
         return DomainError(ErrorCode.NO_SUCH_FOLDER, problem, f'its items are in "{renamed[1:] or TOP}" now')
     return DomainError(
         ErrorCode.NO_SUCH_FOLDER,
-        f'nothing is in a folder "{path[1:]}" of this collection',
+        f'there is no folder "{path[1:]}"',
         "check its name and team; it may have been renamed or moved to the trash",
     )
 
@@ -276,9 +276,7 @@ class _MovePlanner:
         if neighbour is not None and neighbour != front_page:
             if neighbour not in order:
                 folder_label = f'the folder "{parent[1:]}"' if parent != TOP else "the top folder"
-                raise _bad_request(
-                    f"the neighbour is not in {folder_label} of this collection", "check its name and team"
-                )
+                raise _bad_request(f"the neighbour is not in {folder_label}", "check its name and team")
             index = order.index(neighbour) + (self._request.after is not None)
         order.insert(index, moved)
 

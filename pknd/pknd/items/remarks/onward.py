@@ -86,7 +86,7 @@ def describe_other_side(
     if referral := side.referral:
         readers = Passing(asker=name, readers=referral.readers).readers_in_words
     elif side.relays:
-        readers = f"{name} (and {name}'s team, if {go_between_name} asked a team)"
+        readers = f"{name} (and perhaps {name}'s team)"
     else:
         readers = name
     problem = _OBSTACLE_MESSAGES[route.obstacle].format(carrier=go_between_name) if route.obstacle else ""

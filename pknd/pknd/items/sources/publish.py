@@ -625,7 +625,7 @@ def _old_copy_notice(audience: str, item: Cid, attachments: int = 0) -> str:
         f", with its {'attachment' if attachments == 1 else 'attachments'}" if attachments else ""
     )
     return Notice(
-        f'the earlier copy with the audience "{audience}" stays{attachment_phrase}',
+        f'the earlier copy with the audience "{audience}" is still there{attachment_phrase}',
         NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)}),
     )
 

@@ -41,7 +41,7 @@ def validate_petname(petname: str | None) -> str | None:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means yourself", "choose another name")
     if name.startswith(("did:", "z6Mk")) or looks_like_a_key(name):
         raise DomainError(
-            ErrorCode.BAD_REQUEST, f"{name!r} looks like the beginning of a key", "choose another name"
+            ErrorCode.BAD_REQUEST, f"{name!r} looks like the beginning of an id", "choose another name"
         )
     return name
 
@@ -133,7 +133,7 @@ def warn_of_lost_key(
     last_seen = last_heard_times(db)
     return tuple(
         f"{view.label(friend)} claims the name of {view.label(reader)} too, and was seen more recently; "
-        "this item is not for that newer key"
+        "this item is not for that newer id"
         for friend in sorted(view.trusted - readers)
         if (reader := find_replaceable_friend(view, friend, online, last_seen)) and reader in readers
     )

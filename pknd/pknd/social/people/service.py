@@ -313,7 +313,7 @@ class People:
             if typed_petname is not None and is_known_key_prefix(db, typed_petname, self.view.me):
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    f"{typed_petname!r} is the beginning of somebody's key",
+                    f"{typed_petname!r} is the beginning of somebody's id",
                     "choose another name",
                 )
             petname_holder = None if new_petname is None else holder_of_petname(db, new_petname)

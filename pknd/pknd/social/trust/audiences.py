@@ -33,6 +33,7 @@ _OWNER_LABEL_PLACEHOLDER = "(other)"
 It is used when the bare name could be mistaken for one of the user's own teams, or for a reserved word.
 """
 _AUDIENCE_HINT = "use trusted, public, private, a team or a person"
+_UNKNOWN_NAME_HINT = "use trusted, public or private, or reach that person through a friend"
 
 
 def _rank_audience_breadth(audience: str) -> int:
@@ -166,9 +167,7 @@ def find_audience(view: PeopleView, typed: str, *, match_members: bool = True) -
     own_sets = filter(view.addressees, {**view.reader_sets, **view.typed_sets})
     matches = [audience for audience in own_sets if _set_label(view, audience) == text]
     if len(matches) > 1:
-        raise DomainError(
-            ErrorCode.AMBIGUOUS, f"{text!r} can mean different people", "name each by their key"
-        )
+        raise DomainError(ErrorCode.AMBIGUOUS, f"{text!r} can mean different people", "name each by their id")
     return matches[0] if matches else _find_people(view, text.split(","), match_members=match_members)
 
 
@@ -234,7 +233,7 @@ def _find_single_audience(view: PeopleView, text: str, *, match_members: bool) -
             f"{text!r} is a team and a person"
             if person is not None
             else f"{len(circles)} teams match {text!r}",
-            "type " + " or ".join([*labels, *([] if person is None else ["the person's key"])]),
+            "type " + " or ".join([*labels, *([] if person is None else ["the person's id"])]),
             () if person is None else (Candidate(did_key(person), view.name(person)[0]),),
         )
     is_given_by_others = circles and "/" not in text and not circles[0].has_chosen_name(view.me, text)
@@ -255,12 +254,12 @@ def _find_single_audience(view: PeopleView, text: str, *, match_members: bool) -
         raise DomainError(ErrorCode.BAD_REQUEST, explain_friends_claim(view, text, friends), f"type {names}")
     if person is None:
         left_circles = match_circles(view.left_circles, view, text)
-        hint = NextStep(Step.LIST_CIRCLES) if left_circles else _AUDIENCE_HINT
+        hint = NextStep(Step.LIST_CIRCLES) if left_circles else _UNKNOWN_NAME_HINT
         raise DomainError(
             ErrorCode.BAD_REQUEST,
             f"you are no longer in {left_circles[0].name}"
             if left_circles
-            else f"there is no audience {text!r}",
+            else f"{text!r} is none of your friends, colleagues or teams",
             "join that team first" if match_circles(view.joinable_circles, view, text) else hint,
         )
     return PRIVATE if person == view.me else circle_of_one(person)
@@ -289,7 +288,7 @@ def find_member(view: PeopleView, typed: str) -> AuthorId | None:
         raise DomainError(
             ErrorCode.AMBIGUOUS,
             f"{len(matches)} people in your teams are called {typed!r}",
-            "type the person's key",
+            "type the person's id",
             tuple(Candidate(did_key(person), view.name(person)[0]) for person in matches),
         )
     return matches[0] if matches else None

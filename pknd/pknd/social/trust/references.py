@@ -56,7 +56,7 @@ def find_person(
         try:
             return parse_did_key(text)
         except BadId as error:
-            raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is not a person's key: {error}") from error
+            raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is not a person's id: {error}") from error
     prefix = text.removeprefix("did:key:").removeprefix(_KEY_PREFIX)
     if len(prefix) >= _MIN_KEY_CHARS:
         matching_keys = [key for key in sorted(people_by_key) if _key_starts_with(key, prefix)]
@@ -80,14 +80,14 @@ def find_person(
             raise DomainError(
                 ErrorCode.NO_SUCH_PERSON,
                 explain_friends_claim(view, text, friends),
-                "type the name that you gave them, or their key",
+                "type the name that you gave them, or their id",
                 tuple(_build_person_candidate(view, author) for author in claimants[:10]),
             )
-        key = short_key(claimants[0]) if len(claimants) == 1 else "KEY"
+        key = short_key(claimants[0]) if len(claimants) == 1 else "ID"
         raise DomainError(
             ErrorCode.NO_SUCH_PERSON,
             f"{typed!r} is only a name that somebody claims",
-            Notice("use their key", NextStep(Step.NAME_PERSON, {"person": key})),
+            Notice("use their id", NextStep(Step.NAME_PERSON, {"person": key})),
             tuple(_build_person_candidate(view, author) for author in claimants[:10]),
         )
     if len(prefix) < _MIN_KEY_CHARS and (
@@ -95,7 +95,7 @@ def find_person(
     ):
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
-            f"{typed!r} is too short for a person's key",
+            f"{typed!r} is too short for a person's id",
             Notice(
                 f"type {_MIN_KEY_CHARS} or more characters after {_KEY_PREFIX}", NextStep(Step.LIST_PEOPLE)
             ),
@@ -132,7 +132,7 @@ def find_author(
             return matches[0]
         candidates = tuple(Candidate(short_key(author), names[author]) for author in matches[:10])
         message = f"{len(matches)} people call themselves {typed!r}"
-        raise DomainError(ErrorCode.AMBIGUOUS, message, "type the person's key", candidates) from error
+        raise DomainError(ErrorCode.AMBIGUOUS, message, "type the person's id", candidates) from error
 
 
 def strip_name_marks(typed: str) -> str:

@@ -60,9 +60,10 @@ async def test_home_shows_a_possible_loss_before_the_notice_on_privacy(
     async def check() -> list[Alert]:
         return [AlertKind.PHONES.fault("phones are cut off"), kind.fault("it vanished")]
 
-    ben = Inside("Ben", tmp_path)
-    async with ben.running():
-        await befriend(anna, ben)
+    for friend in (Inside("Ben", tmp_path), Inside("Cleo", tmp_path)):
+        assert 'data-alert="leads"' not in (await browser.get("/notices"))[1]
+        async with friend.running():
+            await befriend(anna, friend)
     anna.daemon.frontends.report.add_check(check)
     [notice] = part_of((await browser.get("/"))[1], "live-notices")
     assert notice.get("data-alert") == kind.code
@@ -82,9 +83,10 @@ def test_a_lasting_leak_does_not_hide_a_full_disk() -> None:
 
 @pytest.mark.slow
 async def test_home_has_one_notice_and_consent_comes_with_its_facts(anna, browser: Browser, tmp_path) -> None:
-    ben = Inside("Ben", tmp_path)
-    async with ben.running():
-        await befriend(anna, ben)
+    for friend in (Inside("Ben", tmp_path), Inside("Cleo", tmp_path)):
+        assert 'data-alert="leads"' not in (await browser.get("/notices"))[1]
+        async with friend.running():
+            await befriend(anna, friend)
     await published(anna, "# Kites", "trusted")
     await browser.send("/backup/later")
 

@@ -70,7 +70,7 @@ async def test_the_beginning_of_a_key_that_is_too_short_is_told_as_that(tmp_path
     async with Inside("Ann", tmp_path).running() as ann:
         await ann.social.people.trust(bea, petname=None)
         assert (await ann.social.people.person(before + start[:8])).id == bea
-        with pytest.raises(DomainError, match="too short for a person's key") as error:
+        with pytest.raises(DomainError, match="too short for a person's id") as error:
             await ann.social.people.person(before + start[:7])
         assert "8 or more characters" in str(error.value.hint)
         # What begins nobody's key may be a name.

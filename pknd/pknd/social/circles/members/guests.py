@@ -42,7 +42,7 @@ def find_guest(
     keys = [short_key(guest) for guest, request in waiting.items() if request.name == typed]
     if keys and holder_of_petname(db, typed) is None:
         problem = f"{typed!r} is only a name that a guest claims"
-        raise DomainError(ErrorCode.NO_SUCH_PERSON, problem, f"name the guest by the key: {', '.join(keys)}")
+        raise DomainError(ErrorCode.NO_SUCH_PERSON, problem, f"name the guest by the id: {', '.join(keys)}")
     return find_person(db, view, typed, waiting)
 
 

@@ -53,7 +53,7 @@ class GoneCause(StrEnum):
 
     @property
     def label(self) -> str:
-        return "limited to fewer readers" if self is GoneCause.MARKED else self.value
+        return "marked private or for fewer readers" if self is GoneCause.MARKED else self.value
 
 
 @value_class
