@@ -151,7 +151,9 @@ def test_only_a_dry_run_lists_many_broken_links(run: Run, daemon: FakeDaemon, tm
     summary = ImportSummary(2, 0, (), {"private": 2}, notes=notes)
     daemon.stream("POST", "/v1/import", {"event": "summary", "summary": to_json(summary)})
     [line] = run("import", str(tmp_path), "--yes").stderr.splitlines()
-    assert line.startswith("pkn: 2 files have broken links: pkn import ") and line.endswith(" --dry-run")
+    assert line.startswith("pkn: 2 files have broken links; to list them: pkn import ") and line.endswith(
+        " --dry-run"
+    )
     assert run("import", str(tmp_path), "--dry-run").stderr.count("is lost") == 2
 
 
