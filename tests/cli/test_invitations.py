@@ -12,7 +12,7 @@ from pkn_protocol.control.invitations import (
     JoinState,
     Unreached,
 )
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.people import Readable, Trust
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import BEA_PERSON, NOW
@@ -43,6 +43,17 @@ def test_the_code_on_a_terminal_has_the_invitation(daemon: FakeDaemon, on_termin
     status, shown = on_terminal("invite", LINES="15", COLUMNS="80")
     assert "▀" not in shown
     assert "pkn invite show 3" in shown
+
+
+def test_only_a_no_leads_to_the_offer_to_make_notes_private(
+    daemon: FakeDaemon, on_terminal: Terminal
+) -> None:
+    daemon.on("GET", "/v1/readable", Readable(81, {"note": 81}, 0, ("Drag",), ("Tom",)))
+    daemon.on("POST", "/v1/invitations", INVITATION, 201)
+    status, shown = on_terminal("invite", "--name", "Sven", typed="\n")
+    assert status == 0 and "Sven will be able to read 81 notes" in shown and "Tom" not in shown
+    status, shown = on_terminal("invite", "--name", "Sven", typed="n\n\n")
+    assert status == 1 and "deleted for Tom" in " ".join(shown.split()) and TEXT not in shown
 
 
 def test_a_script_gets_the_text_alone(daemon: FakeDaemon, run: Run) -> None:

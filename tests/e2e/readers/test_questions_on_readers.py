@@ -75,7 +75,7 @@ OTHERS_ON_READERS = {
     "commands.query._ask_to_search_teams": "the team gets no search",
     "commands.team._ask_about_past": "the newcomer gets no earlier page",
     "commands.up._ask_about_network": "strangers do not see her there",
-    "commands.trash.restore": "refused",
+    "commands.trash._restore_named": "refused",
     "commands.team.admit": "refused",
     "commenting._confirm": "the remark is not passed on",
     "commenting.ask_consent_to_tell": "nobody is told",
@@ -87,6 +87,7 @@ OTHERS_ON_READERS = {
     "folder_names.ask_to_show_folder_names": "the names stay hidden",
     "note_pictures.ask_to_attach": "no picture is attached",
     "note_pictures.attach_pictures": "no picture gets more readers",
+    "selections.restore_selection": "refused",
     "sharing_review._run_review_round": "sharing stays paused",
     "sharing_review.confirm_old_trust": "refused",
 }
