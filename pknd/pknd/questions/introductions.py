@@ -43,7 +43,7 @@ from pknd.storage.store.social.teams import known_circle
 _CLEANUP_INTERVAL_SECONDS = 3600.0
 _MAX_FIRST_NAME_BYTES = (CIRCLE_NAME_BYTES - len(" and  999")) // 2
 _CONSENT_TEXT = (
-    "{0} gets your key and address, and shares a team of two with you. You can then write to each other."
+    "{0} gets your id and address, and shares a team of two with you. You can then write to each other."
     " As a colleague, {0} sees when you are online,"
     " and finds your public notes and those of your friends, with their names."
     " {0} gets neither your searches nor what you write for trusted people."
