@@ -65,7 +65,7 @@ def test_a_run_that_the_manual_does_not_show_leaves_the_check_passing(checkout, 
 def test_only_a_run_with_all_the_manuals_rows_renews_them(checkout, run_benchmark, capsys):
     figures = [replace(figure, value=98765) for figure in Run.read(RESULTS / "answers.json").figures]
     run_benchmark("answers", [figure for figure in figures if "recollq" not in figure.comparison])
-    assert 'lacks "`pkn query` among 10,000 notes"' in capsys.readouterr().out
+    assert 'lacks "`pkn query` among 10,000 notes' in capsys.readouterr().out
     assert main(checkout, check=True) == 0
     run_benchmark("answers", figures)
     assert main(checkout, check=False) == 0
