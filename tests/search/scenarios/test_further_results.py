@@ -298,7 +298,8 @@ def test_the_one_search_field_keeps_the_scope(friends, chromium, has_scripts):
         page.get_by_label("Where to search").press("End")
         page.get_by_label("Search for").fill("hours")
         page.get_by_label("Search for").press("Enter")
-        page.wait_for_url("**/search?q=hours&only=here")
+        page.wait_for_url("**/search?q=hours*only=here*")
+        expect(page.locator("#peers")).to_have_text("No other computer got the search.")
     visit.close()
 
 
