@@ -128,7 +128,7 @@ def test_in_the_browser_a_correction_reaches_the_author_and_her_yes_comes_back(c
     expect(page.get_by_label("Tell “Bea”?").first).not_to_be_checked()
     page.get_by_label("Tell “Bea”?").first.check()
     page.get_by_role("button", name="Publish the suggestion").click()
-    expect(page.locator("main")).to_contain_text("“Bea” gets it if")
+    expect(page.locator("main")).to_contain_text("can now pass it on to “Bea”")
     expect(page.locator(".notice.calm", has_text="waits for a decision")).to_be_visible()
 
     carla.start().connect(anna)
