@@ -130,22 +130,13 @@ def print_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
             app.tell(f"{message}: {', '.join(names)}")
 
 
-def print_trashed_items(
-    app: App, items: list[str], *, is_erased: bool = False, erase_command: str = "", restore_command: str = ""
-) -> None:
-    """Report the items that went into the trash. The two commands act on them all, if they are many."""
+def print_trashed_items(app: App, items: list[str]) -> None:
+    """Report the items that went into the trash."""
     are_many = len(items) > _MAX_TITLES
     for label in [count(len(items), "item")] if are_many else [f"{item_ref(item)} " for item in items]:
         app.say(f"{label} put into the trash")
     if items:
-        refs = ["ITEM"] if are_many else [item_ref(item) for item in items]
-        command = restore_command if are_many and restore_command else typed("trash restore {}", refs)
-        advice = f"to undo: {command}"
-        if not is_erased:
-            advice += (
-                f"; to erase: {erase_command if are_many and erase_command else typed('erase {}', refs)}"
-            )
-        app.advise("restore", advice)
+        app.advise("restore", f"{typed('trash restore')} undoes this, and {typed('erase')} deletes for good")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

@@ -1,7 +1,6 @@
 """What went into the trash together comes out together, and the user knows what cannot be undone."""
 
 import re
-import shlex
 
 import pytest
 
@@ -48,7 +47,7 @@ def shown_token(page):
     return re.findall(r'name="shown" value="([^"]+)"', page)[0]
 
 
-def test_the_advised_command_restores_each_kind_of_selection(anna, tmp_path):
+def test_the_same_arguments_restore_each_kind_of_selection(anna, tmp_path):
     anna.pkn("trash", "add", anna.publish("# Scrap\n", "--to", "trusted"))
     folder = write(tmp_path / "recipes", DISHES)
     anna.pkn("import", str(folder), "--to", "trusted", "--folder", "kitchen", "--yes")
@@ -58,8 +57,6 @@ def test_the_advised_command_restores_each_kind_of_selection(anna, tmp_path):
         told = anna.run("trash", "add", *selection, "--yes", text=piped).stderr
         assert listed(anna) == [], told
         advice = ["trash", "restore", *selection]
-        if found := re.search(r"bring it back: pkn .*?(trash restore .*)", told):
-            assert shlex.split(found[1]) == advice
         assert "7 items will be for" in anna.run(*advice, "--dry-run", text=piped).stdout
         assert "--yes" in anna.run(*advice, text=piped).stderr and listed(anna) == []
         assert "7 items restored" in anna.run(*advice, "--yes", text=piped).stdout

@@ -547,7 +547,7 @@ def test_what_was_retracted_by_import_or_path_is_erased_the_same_way(anna, tmp_p
     note_with_picture(anna, folder, audience)
     selection = str(folder) if by_path else "--import"
     told = anna.run("retract", selection, "--yes").stderr
-    assert re.search(rf"to erase: pkn .*erase {re.escape(selection)}", told)
+    assert "erase deletes for good" in told
     anna.pkn("erase", selection, "--yes")
     assert kinds_held(anna) == {"retraction"}
 

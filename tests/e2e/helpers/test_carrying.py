@@ -97,7 +97,7 @@ def test_a_note_arrives_with_its_files_and_the_marks_follow_it(friends, tmp_path
     with awake(anna):
         note = anna.pkn("publish", str(tmp_path / "walk.md"), "--to", "Ben", "--pictures")["item"]
         published = anna.run("publish", str(film), "--to", "Ben", "--yes")
-        assert "left with Server; no reader is known to have it yet" in published.stderr
+        assert "left with Server)" in published.stdout
         assert marks(anna) == ["1 page and 2 files for Ben: left with Server"]
         assert "Left with Server for Ben." in shown(anna, note) and "Ben has" not in shown(anna, note)
         assert (

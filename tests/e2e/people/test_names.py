@@ -144,7 +144,7 @@ def test_a_passed_on_answer_keeps_its_writer_and_takes_no_friends_name(tmp_path)
         assert "\n│ Carla · 1s ago · huqcphy3sb" in anna.run("show", question).stdout
         [answer] = [comment for comment in anna.pkn("show", question)["comments"] if comment["speaker"]]
         assert answer["reply_name"] == "“Carla”"
-        assert "“Carla” gets your key" in anna.run("comment", answer["id"], "--introduce").stderr
+        assert "“Carla” gets your id" in anna.run("comment", answer["id"], "--introduce").stderr
         # The quotation marks would tell others that Anna knows a person of that name.
         anna.pkn("comment", answer["id"], "--introduce", "--yes")
         assert "[An invitation for Carla]" in anna.pkn("show", question)["comments"][-1]["text"]

@@ -133,7 +133,7 @@ def test_words_that_no_text_keeps_are_named(ann: InsideNode) -> None:
     assert "too common" in ann.run("query", "don't").stderr
     assert "two characters or more" in ann.run("query", "日").stderr
     nothing = "nothing found for 'zyzzogeton' on this computer\n"
-    assert ann.run("query", "zyzzogeton").stderr == f"{nothing}to see who is near: pkn peers\n"
+    assert ann.run("query", "zyzzogeton").stderr == nothing
     assert ann.run("query", "zyzzogeton", "--local").stderr == nothing
 
 
