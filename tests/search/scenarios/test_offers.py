@@ -71,9 +71,9 @@ def test_the_models_are_offered_once_below_the_first_typed_question(anna):
     assert "183 MB" in offer_in(anna, "/") and not offer_in(anna, "/search?q=seeds")
     assert [OFFER in screen(anna, "query", QUESTION) for _ in range(2)] == [True, False]
     assert not offer_in(anna, f"/search?q={QUESTION}")
-    assert OFFER in screen(anna, "status") and anna.pkn("status")["meaning"]["model"] == "off"
+    assert OFFER in screen(anna, "status", "--all") and anna.pkn("status")["meaning"]["model"] == "off"
     anna.pkn("config", "set", "meaning", "off")
-    assert "meaning" not in screen(anna, "status") and not offer_in(anna, "/")
+    assert "meaning" not in screen(anna, "status", "--all") and not offer_in(anna, "/")
 
 
 @pytest.mark.slow
@@ -99,7 +99,7 @@ def test_every_offer_names_the_model_that_fits_her_texts(anna):
     anna.pkn("team", "new", "aero")
     anna.publish("# Дача\n\nВ мае нужно починить крышу на даче и покрасить забор.\n", "--to", "aero")
     settle()
-    for words in (("query", "когда нужно починить крышу"), ("status",)):
+    for words in (("query", "когда нужно починить крышу"), ("status", "--all")):
         assert "set meaning multilingual (downloads 571 MB" in screen(anna, *words)
     [button, _] = read_view(anna, "/circle?name=aero").xpath("//*[@id='model-offer']//button/@value")
     [label] = read_view(anna, "/meaning").xpath("//label[contains(., 'fits your texts')]/input/@value")
@@ -109,14 +109,14 @@ def test_every_offer_names_the_model_that_fits_her_texts(anna):
 def test_a_folder_without_a_reranker_gets_directions_and_no_download(anna, tmp_path):
     (folder := tmp_path / "model").mkdir()
     anna.pkn("config", "set", "meaning", str(folder))
-    for offer in (offer_in(anna, "/"), screen(anna, "query", QUESTION), screen(anna, "status")):
+    for offer in (offer_in(anna, "/"), screen(anna, "query", QUESTION), screen(anna, "status", "--all")):
         assert 'into the subfolder "reranker"' in offer and "Hugging Face" not in offer
     assert not offer_in(anna, "/")
 
 
 def test_nothing_is_offered_where_no_model_can_run(anna, monkeypatch):
     monkeypatch.setattr("pknd.base.libraries.catalogue.find_spec", lambda _: None)
-    assert "meaning" not in screen(anna, "query", QUESTION) + screen(anna, "status")
+    assert "meaning" not in screen(anna, "query", QUESTION) + screen(anna, "status", "--all")
     assert not offer_in(anna, "/")
 
 
