@@ -9,7 +9,7 @@ NAMES = tuple(_GARDEN_BY_NAME)
 INTRODUCTION = "Carla is a friend of Anna and of Bea. Anna has never heard of Bea."
 _TITLE = "Sourdough"
 PUBLISH = ("publish", "-m", "Feed the starter at night.", "--title", _TITLE, "--to", "public")
-QUERY = ("query", "sourdough", "starter")
+QUERY = ("query", "when", "should", "I", "feed", "sourdough")
 SHOW = ("show", "1")
 # Sample notes match too, and would push the story off the screen.
 _BEST_RESULT_QUERY = (*QUERY, "--limit", "1")
