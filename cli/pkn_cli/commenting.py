@@ -79,7 +79,9 @@ def ask_consent_to_tell(app: App, reference: str) -> bool:
     return click.confirm(sanitized(f"Tell {telling.name}? {telling.consequence}"), err=True)
 
 
-def _ask_consent_to_forward(app: App, item: str, reply_to: str | None, mark: str = "") -> bool:
+def _ask_consent_to_forward(
+    app: App, item: str, reply_to: str | None, *, is_bare_solution: bool = False
+) -> bool:
     """Ask whether the user's words and name may be forwarded, if a friend passed the question on.
 
     They would go to the people at the other end of the conversation, such as the original asker. Return False
@@ -89,9 +91,9 @@ def _ask_consent_to_forward(app: App, item: str, reply_to: str | None, mark: str
         return False
     parent = find_comment(app, reply_to or item)
     if parent and parent.reply_readers:
-        if mark == SOLVED:
+        if is_bare_solution:
             return _confirm(f"Tell {parent.reply_readers} that this solved it, with your name?")
-        return _confirm(f"Send your reply to {parent.reply_readers}, with your name?")
+        return _confirm(f"Pass your reply on to {parent.reply_readers} too, with your name?")
     if parent and not reply_to:
         return False
     question = _fetch_item(app, item)
@@ -101,7 +103,7 @@ def _ask_consent_to_forward(app: App, item: str, reply_to: str | None, mark: str
         app.tell(sanitized(f"{passing.asker} will not get it: {passing.problem}"))
         return False
     click.echo(sanitized(f"{passing.asker} asks this, through {name_of(question)}."), err=True)
-    return _confirm(f"Send your answer to {passing.readers_in_words}, with your name?")
+    return _confirm(f"Pass your answer on to {passing.readers_in_words} too, with your name?")
 
 
 def _confirm(question: str) -> bool:
@@ -130,7 +132,8 @@ def write_solution(
     if not keep:
         write_mark(app, item, words, SOLVED, reply_to=reply_to, onward=onward)
         return
-    onward = _ask_consent_to_forward(app, item, reply_to, SOLVED) if onward is None else onward
+    if onward is None:
+        onward = _ask_consent_to_forward(app, item, reply_to, is_bare_solution=not words)
     request = KeepRequest(text_from_arguments(words, "text") if words else "", onward)
     remark = app.call_for_result(KEEP.of(answer), request)
     print_remark(app, remark, SOLVED if remark.kind == "comment" else "kept")
@@ -147,7 +150,8 @@ def write_mark(
     tell_author: bool | None = False,
 ) -> None:
     """Send a comment with a mark, such as "still true" or "solved", and print the result."""
-    onward = _ask_consent_to_forward(app, item, reply_to, mark) if onward is None else onward
+    if onward is None:
+        onward = _ask_consent_to_forward(app, item, reply_to, is_bare_solution=mark == SOLVED and not words)
     if tell_author is None:
         tell_author = mark == OUT_OF_DATE and ask_consent_to_tell(app, item)
     text, base_versions = _get_text_and_versions(app, item, words) if words else ("", ())

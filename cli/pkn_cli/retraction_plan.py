@@ -130,13 +130,14 @@ def print_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
             app.tell(f"{message}: {', '.join(names)}")
 
 
-def print_trashed_items(app: App, items: list[str]) -> None:
-    """Report the items that went into the trash."""
+def print_trashed_items(app: App, items: list[str], *, erase: bool = False) -> None:
+    """Report the items that went into the trash, which is all that `erase` may do to some pages."""
     are_many = len(items) > _MAX_TITLES
     for label in [count(len(items), "item")] if are_many else [f"{item_ref(item)} " for item in items]:
         app.say(f"{label} put into the trash")
     if items:
-        app.advise("restore", f"{typed('trash restore')} undoes this, and {typed('erase')} deletes for good")
+        erasing = "" if erase else f", and {typed('erase')} deletes for good"
+        app.advise("restore", f"{typed('trash restore')} undoes this{erasing}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

@@ -8,7 +8,7 @@ import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote, unquote
 
-from pkn_protocol.control.references import is_short_reference
+from pkn_protocol.control.references import short_reference
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
@@ -62,7 +62,7 @@ def with_relative_links(
         linked_items.add(found.item)
         can_keep_link = found.is_same_relative_path or _resolves_as_path(link, path, found.path)
         if not can_keep_link or resolve_link(link.target) != found.item:
-            begin, end, replacement = _rewrite_link(link, text, relative_url(found.path, path), found.title)
+            begin, end, replacement = _rewrite_link(link, text, relative_url(found.path, path), found)
             parts += [text[position:begin], replacement]
             position = end
     extra_links = tuple(
@@ -90,7 +90,7 @@ def _resolves_as_path(link: FoundLink, path: str, target: str) -> bool:
     return resolved in (target, target.removesuffix(_MARKDOWN_SUFFIX))
 
 
-def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple[int, int, str]:
+def _rewrite_link(link: FoundLink, text: str, address: str, target: LinkTarget) -> tuple[int, int, str]:
     """Return the start and end of the text to replace for a link, and its replacement."""
     begin = link.begin
     end = link.end
@@ -101,7 +101,9 @@ def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple
         name, _, label = text[begin:end].replace("\\|", "|").partition("|")
         bar = "\\|" if is_in_table_cell else "|"
         _, hash_mark, fragment = name.partition("#")
-        label = (label or (title if is_short_reference(name) else name)).replace("|", bar)
+        if not label and name == short_reference(cid_text(target.item)):
+            label = target.title.replace("[", "(").replace("]", ")")
+        label = (label or name).replace("|", bar)
         return (
             begin,
             end,
@@ -111,7 +113,7 @@ def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple
         if text[begin - 1 : begin] == "<" and text[end : end + 1] == ">":
             begin = begin - 1
             end = end + 1
-        label = title.replace("\\", "\\\\").replace("[", "\\[").replace("]", "\\]")
+        label = target.title.replace("\\", "\\\\").replace("[", "\\[").replace("]", "\\]")
         return begin, end, f"[{label}]({address})"
     url = f"{address}{hash_mark}{fragment}"
     return begin, end, html.escape(url) if link.form is LinkForm.ELEMENT else url

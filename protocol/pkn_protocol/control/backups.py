@@ -92,8 +92,8 @@ def describe_safety(safety: Safety, format_time: Callable[[int], str]) -> str:
     if backup is None:
         return f"{only_here}, with no backup" if only_here else "you have no backup yet"
     if backup.place in _LOCAL_PLACES and not safety.is_copied_by_user:
-        return f"your backup is {'in memory' if backup.place == MEMORY else 'on this disk'} only"
-    if safety.words != WORDS_CONFIRMED:
+        return "your last backup is not known to exist elsewhere"
+    if safety.words != WORDS_CONFIRMED and not safety.needs_copy:
         return "your recovery words are not confirmed yet"
     return "; ".join(filter(None, (f"last backup: {format_time(backup.time)}", only_here)))
 

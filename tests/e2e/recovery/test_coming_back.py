@@ -112,7 +112,7 @@ async def test_a_backup_on_this_disk_ends_the_notice_only_if_she_copies_it(anna,
     await until_so("the backup", lambda: has_backup(anna), True)
     assert (await safety(anna)).only_here.items == 1 and await home_notices(browser) == ["safety"]
     home = (await browser.get("/"))[1]
-    assert "Your backup is on this disk only" in home and "I copy it elsewhere myself" in home
+    assert "Your last backup is not known to exist elsewhere" in home and "I copy it elsewhere myself" in home
     await browser.send("/backup/later", copied="true")
     anna.pass_time(60 * DAY)
     assert not (await safety(anna)).is_at_risk

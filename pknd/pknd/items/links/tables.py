@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from pkn_protocol.control.references import is_short_reference
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import write_body
 from pkn_protocol.records.cbor import encode_checked
@@ -282,7 +281,7 @@ def _inherited_targets(
             # The id of a stranger's item would tell the link's writer that this computer holds it.
             if match
             and match.audience in (title_resolver.origin.audience, PUBLIC)
-            and not is_short_reference(match.name)
+            and not match.is_by_reference
         }
     return inherited
 

@@ -9,9 +9,9 @@ from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import unquote
 
-from pkn_protocol.control.references import is_short_reference
+from pkn_protocol.control.references import is_short_reference, short_reference
 from pkn_protocol.patterns import lazy_pattern
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP
 from pkn_protocol.records.rosters import name_in
@@ -105,6 +105,7 @@ class NameMatch(NamedTuple):
     is_latest: bool
     """Whether the item still has this name and folder."""
     is_trashed: bool
+    is_by_reference: bool = False
 
     @property
     def is_current(self) -> bool:
@@ -122,11 +123,6 @@ def name_in_link(href: str, folder: str = TOP) -> str:
     if not name or (is_wiki and not name.startswith(("./", "../"))):
         return name
     return posixpath.normpath(posixpath.join(folder, name if is_wiki else unquote(name)))
-
-
-def is_reference_link(href: str) -> bool:
-    """Tell whether a link may name an item by the reference that lists show, as in `[[bp4wiyefco]]`."""
-    return href.startswith("[[") and is_short_reference(name_in_link(href))
 
 
 def is_file_link(href: str) -> bool:
@@ -157,8 +153,6 @@ class TitleResolver:
         """Find the item that a link's title or path leads to, if any."""
         if not (name := name_in_link(href, self.origin.folder)):
             return None
-        if is_reference_link(href) and (match := self._find_by_reference(name)):
-            return match
         spellings = [_without_label(href), name] if href.startswith("[[") else [name, name_in_link(href)]
         spellings += [f"{name.rstrip('/')}/{index}" for index in FOLDER_NOTE_NAMES]
         first_key, *other_keys = dict.fromkeys(map(name_key, spellings))
@@ -168,20 +162,17 @@ class TitleResolver:
         return next(filter(None, map(self.find_by_key, other_keys)), None)
 
     def _find_by_reference(self, reference: str) -> NameMatch | None:
-        """Find the item whose id begins so. As with a whole id, it may be anybody's."""
-        self._lookup_count += 1
-        if self._lookup_count > _MAX_LOOKUPS_PER_TEXT:
-            return None
-        query = (
-            "SELECT item FROM record WHERE item BETWEEN ? AND ?"  # noqa: S608
-            f" AND {shown_head_sql()} AND {not_hidden_by_block_sql()} LIMIT 1"
-        )
+        """Find the item of a link such as `[[bp4wiyefco]]`. As with a whole id, it may be anybody's."""
+        query = f"SELECT item FROM record WHERE item BETWEEN ? AND ? AND {shown_head_sql()} LIMIT 1"  # noqa: S608
         low, high = id_range(reference)
         row = self._db.execute(query, (low, high)).fetchone()
         item = replacement_in_range(self._db, low, high) or (row and row[0])
         if not item or (state := state_of(self._db, item)).creator is None:
             return None
-        return NameMatch(item, state.creator, state.audience or PUBLIC, False, None, reference, True, False)
+        audience = state.audience or PUBLIC
+        return NameMatch(
+            item, state.creator, audience, False, None, reference, True, False, is_by_reference=True
+        )
 
     def _check_names(self, keys: Iterable[str]) -> None:
         """Learn by one statement which names in these keys any item has. A dead link has about twenty."""
@@ -198,6 +189,8 @@ class TitleResolver:
         self._lookup_count += 1
         if self._lookup_count > _MAX_LOOKUPS_PER_TEXT:
             return None
+        if is_short_reference(key) and (named := self._find_by_reference(key)):
+            return named
         # A title may have a slash of its own.
         matches = (
             match
@@ -322,13 +315,13 @@ def name_targets(db: sqlite3.Connection, item: Cid, limit: int) -> dict[bytes, s
         f"SELECT DISTINCT name, folder, {CURRENT_FOLDER} FROM {NAMED_RECORDS}"  # noqa: S608
         f" WHERE item_name.record IN ({distinct_rows_sql('?1')}) AND +shown LIMIT ?2"
     )
-    rows = [
-        row for item_id in (item, *earlier_items(db, item)) for row in db.execute(query, (item_id, limit))
-    ]
+    ids = (item, *earlier_items(db, item))
+    rows = [row for item_id in ids for row in db.execute(query, (item_id, limit))]
     plain_rows = [row for row in rows if isinstance(row[0], str)]
     paths = {f"{folder or ''}{name}" for name, folder, _ in plain_rows}
     paths |= {folder_key(current_folder) + name for name, _, current_folder in plain_rows if current_folder}
     keys = sorted({key for path in paths for key in _path_suffixes(path)})
+    keys += (short_reference(cid_text(item_id)) for item_id in ids)
     hashes = {row[0] for row in rows if isinstance(row[0], bytes)}.difference(map(hash_former_name, keys))
     return {
         **{wanted_target(key): key for key in keys},

@@ -28,6 +28,7 @@ async def test_a_reference_links_for_those_who_have_the_item(tmp_path: Path) -> 
         assert (await seen(ann, brief)).targets == links
         assert list((await seen(ben, brief)).targets.values()) == [kiln]
         assert [link.title for link in (await seen(ben, kiln)).backlinks] == ["Brief"]
+        assert [link.title for link in (await seen(ann, diary)).backlinks] == ["Brief"]
         async with browser_of(ben) as browser:
             _, page = await browser.get(f"/items/{brief}")
         assert ">Kiln</a>" in page and "Diary" not in page and diary not in page
@@ -39,7 +40,8 @@ async def test_an_export_cites_the_public_notes_that_it_lacks(tmp_path: Path) ->
         glaze = (await write(ben, "Ash.", "trusted", title="Glaze")).item
         await settle()
         ref = short_reference(kiln)
-        text = f"[[{ref}]], [[{ref}|his way]], [a note](pkn:{kiln}), <pkn:{kiln}>, [[Glaze]], `[[{ref}]]`\n"
+        others = f', [[Glaze]], `[[{ref}]]`, ![[{ref}]], <a href="pkn:{kiln}">it</a>\n'
+        text = f"[[{ref}]], [[{ref}|his way]], [a note](pkn:{kiln}), <pkn:{kiln}>{others}"
         brief = (await write(ann, text, "public", title="Brief")).item
         exports = ann.import_export.exports
         async for _ in exports.export_markdown(ExportRequest(str(tmp_path / "out"))):
@@ -47,7 +49,7 @@ async def test_an_export_cites_the_public_notes_that_it_lacks(tmp_path: Path) ->
         file = tmp_path / "out" / "Brief.md"
         cited = r"“Kiln \| \*hot\*”, Ben, DAY"
         labels = (cited, f"his way ({cited})", f"a note ({cited})", cited)
-        expected = ", ".join(f"[{label}](pkn:{kiln})" for label in labels) + f", [[Glaze]], `[[{ref}]]`\n"
+        expected = ", ".join(f"[{label}](pkn:{kiln})" for label in labels) + others
         assert re.sub(r"\d{4}-\d\d-\d\d", "DAY", file.read_text("utf-8")).endswith(expected)
 
         async for _ in exports.export_site(SiteRequest(str(tmp_path / "site"))):
