@@ -198,7 +198,7 @@ def test_her_notes_are_private_before_an_inviter_who_answers_through_a_helper_re
         text = anna.pkn("invite")["invitation"]
     with awake(ben):
         ben.publish("# Diary\n\nAll nettle.", "--to", "trusted")
-        assert "become private when" in " ".join(ben.run("join", text, text="y\n").stderr.split())
+        assert "become private when" in " ".join(ben.run("join", text, text="n\ny\n").stderr.split())
     with awake(anna):
         pass
     with awake(ben):
