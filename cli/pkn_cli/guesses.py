@@ -35,7 +35,7 @@ GUESSES = (
     ("pkn", "sign", "signoff sign"),
     ("pkn", "approve", "signoff approve"),
     ("pkn", "remind", "signoff remind"),
-    ("pkn", "delete del remove", "pkn retract ITEM deletes your item, and pkn trash add ITEM a team's page"),
+    ("pkn", "delete del remove", "pkn trash add ITEM deletes an item, and pkn erase ITEM does so for good"),
     ("pkn", "unshare unpublish", "pkn move ITEM --to private takes your item back from its readers"),
     ("pkn", "undo revert", "pkn edit ITEM@N returns to version N, and pkn trash restore ITEM undeletes"),
     ("pkn", "name nick", "pkn config set name NAME changes your name, and pkn trust PERSON NAME a friend's"),

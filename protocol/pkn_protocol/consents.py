@@ -45,8 +45,8 @@ PARCELS = Consent(
     label="Leave what I write with a helper, for people who are offline",
     question="May {helpers} pass on what you write to people who are offline?",
     notice="Helpers keep your encrypted writing for offline readers, and learn whom you write to.",
-    details="A helper that you trust, or that is an admin of your team, then keeps your answers, comments, "
-    "notes for named people and new keys in parcels that it cannot open. "
+    details="A helper that you trust, or that is an admin of your team, then keeps your answers, comments "
+    "and notes for named people, which it cannot read. "
     "It learns for whom you leave something, its size and its time.",
 )
 CONSENTS = {consent.setting: consent for consent in (LEADS, PARCELS)}

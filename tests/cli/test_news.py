@@ -266,7 +266,7 @@ def test_without_words_and_filters_nothing_is_watched(
 
 def test_a_mistyped_option_of_watch_is_not_taken_for_a_word(run: Run, daemon: FakeDaemon) -> None:
     result = run("watch", "layer", "--sav", "x")
-    assert result.exit_code == 2 and "'--save'" in result.stderr
+    assert result.exit_code == 2 and "did you mean --save?" in result.stderr
 
 
 WATCH = Watch(

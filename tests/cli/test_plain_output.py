@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from pkn_protocol.control.backups import WORDS_CONFIRMED, OnlyHere, Safety
+from pkn_protocol.control.backups import WORDS_CONFIRMED, WORDS_SHOWN, WORDS_UNSEEN, OnlyHere, Safety
 from pkn_protocol.control.circles import Circle, CircleMember
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.discovering import WHO, Expert, Experts, FarExpert
@@ -194,6 +194,13 @@ def test_status_has_eight_rows_and_leaves_the_rest_to_all(
     assert ["safety", "436 items are only on this computer, with no backup"] in rows
     for details in (run("status").stdout, " ".join(screen("status", "--all"))):
         assert all(word in details for word in ("records", "indexes", "process", "disk space"))
+
+
+def test_status_asks_for_the_recovery_words_until_they_were_shown(screen: Screen, daemon: FakeDaemon) -> None:
+    for words, is_asked in ((WORDS_UNSEEN, True), (WORDS_SHOWN, False)):
+        safety = Safety(words, None, OnlyHere(items=1), is_at_risk=True)
+        daemon.on("GET", "/v1/status", replace(STATUS, safety=safety))
+        assert ("pkn identity recovery-words" in " ".join(screen("status"))) is is_asked
 
 
 def test_alerts_that_ask_for_one_act_share_a_row(daemon: FakeDaemon, screen: Screen, run: Run) -> None:

@@ -18,7 +18,7 @@ from pkn_cli.invitation_file import read_invitation_file
 from pkn_cli.mailboxes import ask_for_mailbox_place, offer_mailbox, parse_mailbox_place
 from pkn_cli.output.amounts import count, format_age, format_time
 from pkn_cli.output.command_hints import shell_command, typed
-from pkn_cli.output.joins import note_team_searches, ways_to_inviter
+from pkn_cli.output.joins import describe_join, note_team_searches, ways_to_inviter
 from pkn_cli.output.people import known_name, print_person
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import person_argument
@@ -40,7 +40,7 @@ from pkn_protocol.control.invitations import (
     helper_explanation,
     range_explanation,
 )
-from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPlace
+from pkn_protocol.control.mailboxes import GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_protocol.invitations.message import INVITATION_FILE_SUFFIX, MAX_FILE_BYTES
@@ -144,7 +144,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         note_team_searches(app, join_status.circle, may_ask=not yes)
     elif join_status.awaits_admin:
         app.say(ADMIN_DECIDES)
-        app.note(f"your daemon finishes by itself; {typed('join')} shows it")
+        app.note(f"your daemon finishes by itself; if an admin asks for your six words: {typed('id')}")
     elif join_status.knocking:
         app.say(GUEST_WAITS)
         app.note(f"your request waits in the mailbox; {typed('join')} shows it")
@@ -191,7 +191,6 @@ def _print_team_welcome(app: App, circle: Circle, *, may_ask: bool) -> None:
     name = sanitized(circle.name)
     other_members_text = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {other_members_text}")
-    app.tell(f"its items are on their way: {typed('list --team {}', circle.name)}")
     if circle.reader:
         app.tell("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return
@@ -216,11 +215,7 @@ def _note_range(app: App, joining: Joining) -> None:
         app.note(explanation)
         app.note(ways_to_inviter())
     if joining.needs_tor:
-        app.note(_tor_advice())
-
-
-def _tor_advice() -> str:
-    return f"from another network, the inviter is reached through Tor: {typed('config set tor true')}"
+        app.note(f"from another network, the inviter is reached through Tor: {typed('config set tor true')}")
 
 
 def _list_waiting_invitations(app: App) -> None:
@@ -231,33 +226,14 @@ def _list_waiting_invitations(app: App) -> None:
     print_table(
         ["number", "name", "expires", "state"],
         [
-            [joining.number, joining.petname, format_age(joining.expires), _describe_state(joining)]
+            [joining.number, joining.petname, format_age(joining.expires), describe_join(joining)]
             for joining in joins
         ],
         flexible=3,
     )
-    for joining in joins:
-        if explanation := range_explanation(joining):
-            app.note(f"{joining.number}: {explanation}")
-    if any(joining.out_of_range for joining in joins):
-        app.note(ways_to_inviter())
-    if any(joining.needs_tor for joining in joins):
-        app.note(_tor_advice())
+    if stuck := [joining for joining in joins if joining.out_of_range or joining.needs_tor]:
+        _note_range(app, stuck[0])
     app.note(f"to give one up: {typed('join --give-up N')}")
-
-
-def _describe_state(joining: Joining) -> str:
-    if joining.ended is not None:
-        return joining.ended
-    if joining.awaits_admin:
-        return "the link is used up; waiting for an admin's yes"
-    if joining.knocking:
-        return GUEST_IS_LATE if joining.late else "waiting for an admin's answer in the mailbox"
-    if joining.left_with:
-        return f"waiting with {', '.join(joining.left_with)} for the inviter's answer"
-    if not joining.problems:
-        return "connecting to " + ", ".join(joining.addresses)
-    return "; ".join(f"{problem.address}: {problem.problem}" for problem in joining.problems)
 
 
 def _give_up(app: App, number: int) -> None:

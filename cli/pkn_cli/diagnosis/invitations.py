@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import ways_to_guest
-from pkn_cli.output.joins import ways_to_inviter
+from pkn_cli.output.joins import describe_join, ways_to_inviter
 from pkn_protocol.control.invitations import Invitations, Joins, JoinState, range_explanation, range_warning
 
 
@@ -29,10 +29,5 @@ def check_joins(listing: Joins) -> Iterator[Finding]:
             message = f"the inviter was not reached; {explanation}"
             yield Finding("join", message, f"{ways_to_inviter()}; {give_up}")
         else:
-            awaited = "an admin's answer in the mailbox" if joining.knocking else "a connection"
-            if joining.awaits_admin:
-                awaited = "an admin's yes, since the link is used up"
-            elif joining.left_with:
-                awaited = f"the inviter's answer through {', '.join(joining.left_with)}"
-            message = f"invitation {joining.number} waits for {awaited}"
+            message = f"invitation {joining.number}: {describe_join(joining)}"
             yield Finding("join", message, hint=f"{typed('join')} says more")

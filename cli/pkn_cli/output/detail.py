@@ -40,7 +40,7 @@ from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.comments import CHANGED, GONE, AnswerNote
 from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState, TimedParagraph
 from pkn_protocol.control.kinds import Kind, Trust
-from pkn_protocol.control.references import item_link
+from pkn_protocol.control.references import is_reference_to, item_link
 from pkn_protocol.control.threads import in_threads, is_by_stranger, standing, unfolded, without_decisions
 from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, suffix_of
@@ -237,7 +237,13 @@ def _lay_out_text(item: ItemDetail, text: str, title: str) -> Iterable[str]:
 
         return csv_lines(text, width) if is_csv else office_lines(text, width)
     is_markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN_TYPE)
-    return text_lines(text, markdown=is_markdown, title=title, targets=item.targets)
+    targets = dict(item.targets)
+    titles = {linked.id: f"[[{linked.title}]]" for linked in item.linked} if width else {}
+    for href, target in item.targets.items():
+        if target in titles and is_reference_to(href[2:-2], target) and titles[target] not in targets:
+            text = text.replace(href, titles[target])
+            targets[titles[target]] = target
+    return text_lines(text, markdown=is_markdown, title=title, targets=targets)
 
 
 def _transcript_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:

@@ -1,13 +1,10 @@
 """An invitation on a terminal: its QR code, its text, and what to do with it."""
 
-import sys
-
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, format_time
 from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.invitations import (
     Invitation,
     InvitationState,
@@ -63,8 +60,7 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
         )
         app.note(f"it {how_it_ended}; to make another one: {_invite_command(invitation)}")
         return
-    qr_lines = [] if message else qr_code(invitation.invitation, reserved_lines=_LINES_RESERVED_BESIDE_QR)
-    for line in qr_lines:
+    for line in [] if message else qr_code(invitation.invitation, reserved_lines=_LINES_RESERVED_BESIDE_QR):
         app.say(line)
     app.say(sanitized(message or invitation.invitation, lines=True).rstrip())
     if invitation.kind == "device":
@@ -109,8 +105,3 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
             app.note(way)
     if invitation.onion:
         app.note("it also works through Tor, if your guest has turned that on")
-    if not (qr_lines or message) and is_terminal(sys.stdout):
-        app.note(
-            "the window is too small for the QR code; enlarge it: "
-            f"{typed('invite show {}', invitation.number)}"
-        )

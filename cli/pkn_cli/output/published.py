@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.command_hints import shell_command, typed
-from pkn_cli.output.deliveries import describe_delivery
+from pkn_cli.output.deliveries import is_waiting
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
@@ -42,8 +42,9 @@ def print_remark(app: App, remark: Remark, outcome: str) -> None:
 
 
 def _print_outcome(app: App, published: Published | Remark, reference: str, parts: list[str]) -> None:
-    marks = describe_delivery(published.undelivered)
-    parts = [*parts, *map(sanitized, marks)]
+    undelivered = published.undelivered
+    if undelivered and is_waiting(undelivered):
+        parts = [*parts, sanitized(undelivered.mark)]
     details_text = ", ".join([*parts, "unchanged"] if published.unchanged else parts)
     width = terminal_width()
     title_width = _TITLE_COLUMNS
@@ -54,8 +55,8 @@ def _print_outcome(app: App, published: Published | Remark, reference: str, part
     app.say(f"{accent(reference)}  {bold(clip(title_of(published.title), title_width))}  ({details_text})")
     for warning in published.warnings:
         app.tell(f"pkn: {warning}")
-    if marks and published.undelivered and published.undelivered.reason:
-        app.note(f"{published.undelivered.mark}; {published.undelivered.reason}")
+    if undelivered and undelivered.reason:
+        app.note(f"{undelivered.mark}; {undelivered.reason}")
     if isinstance(published, Published) and published.offered_teams:
         warn_of_no_readers(app, published.offered_teams)
     elif published.audience == "trusted" and published.readers == 0:

@@ -10,23 +10,17 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
     """Return fields that say how this machine can be reached, and what it relays for friends."""
     if reach is None:
         return []
-    summary, advice = describe_reach(reach)
     relay_usage_text = (
         f"{count(reach.pipes, 'connection')} for friends, {size(reach.relayed_bytes)} today "
         f"(at most {size(reach.most_relayed_bytes)})"
     )
     return [
-        ("from outside", summary),
+        ("from outside", sanitized(reach.summary)),
         # A problem of Tor has an alert of its own.
         ("Tor", sanitized(reach.tor.summary) if reach.tor and not reach.tor.advice else ""),
-        ("would help", advice),
+        ("would help", sanitized(reach.advice)),
         ("relays", relay_usage_text if reach.helper or reach.pipes or reach.relayed_bytes else ""),
     ]
-
-
-def describe_reach(reach: Reachability) -> tuple[str, str]:
-    """Return how this computer can be reached, and what would help."""
-    return sanitized(reach.summary), sanitized(reach.advice)
 
 
 def describe_connection(peer: Peer) -> str:

@@ -4,12 +4,11 @@ from typing import TYPE_CHECKING
 
 from pkn_cli.context import App
 from pkn_cli.output.amounts import ago
-from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.deliveries import STAGE_WORDS, stage_mark
-from pkn_protocol.control.readership import Holders, LastNote
-from pkn_protocol.readership_words import MAX_NAMED_READERS, ReaderWords, has_counted_group
+from pkn_protocol.control.readership import Holders
+from pkn_protocol.readership_words import ReaderWords, has_counted_group
 
 if TYPE_CHECKING:
     from pkn_protocol.control.items import ItemDetail
@@ -30,18 +29,10 @@ def describe_readership(item: ItemDetail, *, show_all: bool) -> str:
     return f"{text} (--all names them)" if has_counted_group(item.readership) and not show_all else text
 
 
-def describe_last_note(note: LastNote) -> str:
-    readers = _WORDS.describe(note.readership, is_edited=note.is_edited)
-    return f"Your last note, “{sanitized(note.title) or 'Untitled'}”: {readers}"
-
-
 def note_holders(app: App, holders: Holders | None) -> None:
     """Say who has not confirmed the user's deletions."""
-    if holders is None:
-        return
-    is_counted = len(holders.holders) > MAX_NAMED_READERS
-    hint = f"; {typed('peers')} shows who is not in step" if is_counted else ""
-    app.tell(_WORDS.describe_holders(holders) + hint)
+    if holders is not None:
+        app.tell(_WORDS.describe_holders(holders))
 
 
 def note_absent_holders(app: App, holders: Holders | None) -> None:

@@ -8,7 +8,7 @@ import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote, unquote
 
-from pkn_protocol.control.references import short_reference
+from pkn_protocol.control.references import is_reference_to
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
@@ -101,7 +101,7 @@ def _rewrite_link(link: FoundLink, text: str, address: str, target: LinkTarget) 
         name, _, label = text[begin:end].replace("\\|", "|").partition("|")
         bar = "\\|" if is_in_table_cell else "|"
         _, hash_mark, fragment = name.partition("#")
-        if not label and name == short_reference(cid_text(target.item)):
+        if not label and is_reference_to(name, cid_text(target.item)):
             label = target.title.replace("[", "(").replace("]", ")")
         label = (label or name).replace("|", bar)
         return (

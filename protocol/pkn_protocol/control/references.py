@@ -33,6 +33,11 @@ def is_short_reference(text: str) -> bool:
     return _SHORT_REFERENCE.fullmatch(text) is not None
 
 
+def is_reference_to(name: str, item: str) -> bool:
+    """Tell whether a link's name is an item's reference, even an old one, and no word like "background"."""
+    return is_short_reference(name) and (name == short_reference(item) or not name.isalpha())
+
+
 def item_link(item: str) -> str:
     """Return the address that opens an item on each reader's own computer."""
     return f"http://127.0.0.1:{PAGE_PORT}/items/{item}"

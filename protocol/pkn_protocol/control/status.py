@@ -181,10 +181,9 @@ class HomeParts:
     def in_words(self) -> list[tuple[str, int]]:
         """List the parts that take any space, each with its name for a screen."""
         parts = {
-            "database": self.database,
+            "database": self.database + self.log,
             "large files": self.files,
             "automatic copies": self.copies,
-            "write-ahead log": self.log,
             "other": self.other,
         }
         return [(name, size) for name, size in parts.items() if size]

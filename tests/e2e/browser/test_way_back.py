@@ -88,10 +88,10 @@ def test_a_colleague_with_the_defaults_comes_back(chromium: Browser, tmp_path: P
         page.get_by_label("Title").fill("Plans")
         expect(page.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
         her.press("works", within="#sidebar")
-        her.sees("Only this computer has 1 item and 1 draft")
+        her.sees("1 item and 1 draft are only on this computer")
         her.take_clicks()
 
-        her.press("Set up a way back")
+        her.press("Set them up")
         her.press("Show the words")
         her.sees("Write them on paper")
         paper = " ".join(page.locator(".recovery li").all_inner_texts())

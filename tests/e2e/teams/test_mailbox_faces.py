@@ -58,8 +58,8 @@ def test_a_guest_joins_and_a_page_arrives_while_one_computer_is_on(people, drive
     joined = bruno.run("join", invited.stdout, "--mailbox", str(drive))
     assert (joined.returncode, joined.stdout) == (0, "You get in when an admin's computer is next on.\n")
     assert "in the mailbox" in bruno.run("join").stdout
-    assert "waits in the mailbox" in bruno.run("status").stderr
-    assert "waits in the mailbox" in bruno.run("team", "list").stderr
+    assert "answer in the mailbox" in bruno.run("status").stderr
+    assert "answer in the mailbox" in bruno.run("team", "list").stderr
     hand_over(bruno, anna)
     assert "put into the mailbox" in anna.run("publish", "-", "--to", "aero", text="# Wings").stdout
     assert "1 page for aero: put into the mailbox" in anna.run("status").stderr
@@ -269,7 +269,7 @@ def test_late_requests_wait_for_the_admin_and_the_guests_see_their_state(people,
     assert bruno.titles("wings") == ["Wings"]
     with running(chiara):
         settle(ROUND_SECONDS)
-        assert "has ended: this invitation has expired" in chiara.run("status").stderr
+        assert "join a team: this invitation has expired" in chiara.run("status").stderr
 
 
 def test_deletions_say_where_they_are_and_another_teams_place_is_not_taken(people, drive, tmp_path):

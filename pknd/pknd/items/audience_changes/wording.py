@@ -8,6 +8,7 @@ from pkn_protocol.amounts import count, pages_and_files, summarise_names
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.readers import ReadersChanged
+from pkn_protocol.control.references import short_reference
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Record
@@ -50,7 +51,6 @@ from pknd.storage.store.social.people import devices_of
 
 _MAX_LISTED_NAMES = 10
 _PUBLIC_WARNING = "it is public: strangers who use pkn can read it and keep a copy, not only people you know"
-_SHORT_ID_CHARS = 10
 
 
 def describe_item_change(
@@ -431,7 +431,7 @@ def _describe_suggestions(
     deleted = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
     labels_by_deleted: dict[bool, list[str]] = {True: [], False: []}
     for record in (suggestion.record for suggestion in find_open_suggestions(db, items, now)):
-        reference = cid_text(record.id).removeprefix("bafyrei")[:_SHORT_ID_CHARS]
+        reference = short_reference(cid_text(record.id))
         labels_by_deleted[record.item_id in deleted].append(f"{reference} by {people.label(record.author)}")
     if labels_by_deleted[False]:
         yield (

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
 from pkn_protocol.control.items import Linked
-from pkn_protocol.control.references import ITEM_LINK, short_reference, without_address
+from pkn_protocol.control.references import ITEM_LINK, is_reference_to, without_address
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import link_key
@@ -90,7 +90,7 @@ class Links:
             if address[1] in label and (target := self._linked_items_by_id.get(address[1])):
                 label = self._quote_title(target)
             href = _PKN_URL_SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
-        elif (target := self._find_linked(unescaped)) and label == short_reference(target.id):
+        elif (target := self._find_linked(unescaped)) and is_reference_to(label, target.id):
             label = self._quote_title(target)
         elif self._missing_pages and link_key(unescaped) in self._missing_pages:
             hint = ". Click to write it" if self.find_url(unescaped) else ", or it is not shared with you"

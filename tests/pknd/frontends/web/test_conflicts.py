@@ -195,7 +195,7 @@ async def test_a_text_without_its_base_is_taken_in_or_discarded(
     older = await fork(anna.daemon, item, item, TEXT.replace("daily", "hourly"))
     await fork(anna.daemon, item, item, TEXT.replace("230", "240"))
     await lose_text(anna.daemon, item)
-    assert "Merge it" in (await browser.get(f"/items/{item}"))[1]
+    assert "Merge by hand" in (await browser.get(f"/items/{item}"))[1]
     _, page = await browser.send(f"/items/{item}/merge", **{act: older})
     if act == "take":
         [merged] = re.findall(r'name="merged" value="([^"]+)"', page)

@@ -168,13 +168,14 @@ def _list_query_recipient_names(context: WebContext, scope: Scope) -> list[str]:
 async def needs_personal_home(context: WebContext) -> bool:
     """Tell whether the start page must be the user's personal home view, and not their team's.
 
-    That is so if the user has no name yet. It is also so if there is news about access rights, such as a new
-    role or a member's removal. Such news must not wait until the user opens the inbox.
+    That is so if the user has no name yet, or waits to be let into a team. It is also so if there is news
+    about access rights, such as a member's removal, which must not wait until the user opens the inbox.
     """
     news = await context.search.news.news(limit=1, bundled=True)
     if news.roles or news.refused or news.trusting or not all(change.present for change in news.members):
         return True
-    return await context.items.identity.needs_name()
+    joins = (await context.network.joins.list_joins()).joins
+    return any(join.awaits_admin for join in joins) or await context.items.identity.needs_name()
 
 
 async def _mark_news_seen(request: web.Request) -> web.StreamResponse:

@@ -5,7 +5,6 @@ from collections.abc import Collection
 from aiohttp import web
 
 from pkn_protocol.alerts import AlertKind, Urgency
-from pkn_protocol.control.backups import WORDS_UNKNOWN, WORDS_UNSEEN, describe_only_here
 from pknd.frontends.web.common.advice import StepLink
 from pknd.frontends.web.context import CONTEXT, SAFETY
 from pknd.frontends.web.notices.board import Answer, PageNotice
@@ -20,22 +19,15 @@ async def safety_notices(request: web.Request, alert_codes: Collection[str]) -> 
     request[SAFETY] = safety = await context.services.safety.state()
     if not await context.services.safety.is_notice_due(safety):
         return []
-    losses = []
     answers = [Answer(f"Remind me in {PUT_OFF_DAYS} days")]
-    if safety.needs_copy:
-        lack = "no backup" if safety.backup is None else "no recent backup elsewhere"
-        losses.append(f"Only this computer has {describe_only_here(safety)} of yours, with {lack}.")
     if safety.needs_copy and safety.backup is not None:
         answers.append(Answer("I copy it elsewhere myself", "copied", "true"))
-    if safety.words == WORDS_UNSEEN:
-        losses.append("Your recovery words are not written down, and you need them if this computer is lost.")
-    elif safety.words == WORDS_UNKNOWN:
-        losses.append("This computer cannot tell whether you have your recovery words.")
     notice = PageNotice(
         "safety",
         Urgency.DECISION,
-        " ".join(losses),
-        link=StepLink("Set up a way back", "/backup"),
+        # The sidebar says what is missing.
+        "If this computer is lost, you need a backup and your recovery words.",
+        link=StepLink("Set them up", "/backup"),
         answers=tuple(answers),
         answer_address="/backup/later",
         is_reminder=True,

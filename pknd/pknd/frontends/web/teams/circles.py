@@ -251,7 +251,8 @@ async def _handle_action(notices: _PendingNotices, request: web.Request) -> web.
         else:
             circle = await _run_action(context, action, name, circle_request)
     except DomainError as error:
-        back_url = "/circles" if action in ("join", "continue") else _circle_address(name, "/people")
+        view = "/settings" if action in ("delete", "leave") else "/people"
+        back_url = "/circles" if action in ("join", "continue") else _circle_address(name, view)
         return confirm_or_raise(
             request, error, fields.items(), back=back_url, offers_choices=action == "continue"
         )

@@ -95,3 +95,5 @@ function resume() {
 
 // The other scripts first show or hide their parts of the view.
 addEventListener("DOMContentLoaded", resume);
+// Not every browser unfolds the place that a link names.
+document.getElementById(location.hash.slice(1))?.closest("details")?.setAttribute("open", "");
