@@ -61,15 +61,12 @@ def _result(*hits: Any, complete: bool = True) -> dict[str, Any]:
     return {"event": "final", "result": to_json(QueryResult("drag", complete, 3, 3, 2, 12.0, hits))}
 
 
-def test_status_is_shown_with_the_reminder_of_the_words(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
+def test_status_is_shown(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     daemon.on("GET", "/v1/status", STATUS)
     shown = run("status").stdout
     assert "12 items" in shown and "40 by 3 people" in shown
     assert "192.168.1.5:7867" in shown and "for 2 hours" in shown
-    assert "pkn identity recovery-words" in shown
     assert ask("status") == to_json(STATUS)
-    daemon.on("GET", "/v1/status", replace(STATUS, author_secret_on_disk=False))
-    assert "recovery" not in run("status").stdout
 
 
 @pytest.mark.parametrize("command", [("id",), ("identity",), ("identity", "show")])

@@ -41,8 +41,7 @@ def test_the_code_on_a_terminal_has_the_invitation(daemon: FakeDaemon, on_termin
         assert ("\x1b[38;5;16;48;5;231m" in shown) != bool(plain)
     assert daemon.body()["minutes"] == 300
     status, shown = on_terminal("invite", LINES="15", COLUMNS="80")
-    assert "▀" not in shown
-    assert "pkn invite show 3" in shown
+    assert "▀" not in shown and "pkn join CODE" in shown
 
 
 def test_only_a_no_leads_to_the_offer_to_make_notes_private(

@@ -48,7 +48,7 @@ async def test_another_audience_or_address_is_another_item(tmp_path: Path) -> No
         # Without an audience it stays for whom it was.
         assert (await items.publish(PublishRequest(url=URL))).unchanged
         private = await items.publish(PublishRequest(url=URL, audience="private"))
-        assert private.item != first.item and 'audience "public" stays' in private.warnings[0]
+        assert private.item != first.item and 'audience "public" is still there' in private.warnings[0]
         assert (await items.publish(PublishRequest(url=URL, audience="public"))).id == first.id
         assert (await items.publish(PublishRequest(url=URL, audience="private"))).id == private.id
         assert (await items.publish(PublishRequest(url=URL + "/gin"))).item not in (first.item, private.item)
@@ -63,7 +63,7 @@ async def test_the_circle_of_the_earlier_item_is_named(tmp_path: Path) -> None:
         await daemon.social.circles.create("aero", CircleRequest())
         await daemon.items.service.publish(PublishRequest(url=URL, audience="aero"))
         private = await daemon.items.service.publish(PublishRequest(url=URL, audience="private"))
-        assert 'audience "aero" stays' in private.warnings[0]
+        assert 'audience "aero" is still there' in private.warnings[0]
 
 
 async def test_a_bookmark_that_was_retracted_is_published_anew(tmp_path: Path) -> None:
