@@ -1,5 +1,7 @@
 """A real peer with release 0.14.0 is refused at every entrance, and both sides learn why."""
 
+import re
+
 import pytest
 
 from tests.support.harness import AnyNode, Node, running, trust_each_other, wait_for
@@ -99,4 +101,4 @@ def test_an_old_members_files_in_the_mailbox_are_read(tmp_path):
         bea.pkn("down")
     with running(anna := InsideNode("Anna", tmp_path)):
         wait_for("her page", lambda: anna.titles("glue") == ["Glue"])
-        assert "Bea must upgrade" in complaint(anna, "team", "show", "works")
+        assert re.search(r"Bea writer .* must upgrade", complaint(anna, "team", "show", "works"))
