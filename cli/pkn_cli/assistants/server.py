@@ -34,7 +34,7 @@ of `by`. Those with `from_web` come from a web page or a feed, whoever saved the
 Cite a note by its `address`, and mind its `date`. `audience` says who may read it."""
 _PRIVATE_NOTES_HIDDEN = """\
 Any private notes of the user are hidden from you. If something seems missing, say so: \
-the user can show them by adding the option `--private` to `pkn mcp` in your settings."""
+the user can show them by adding the option `--private` to this server's command in your settings."""
 """The same words for every home, so that they tell nothing about such notes."""
 # All reading tools return texts by other people.
 _READS = ToolAnnotations(read_only_hint=True, destructive_hint=False, open_world_hint=True)

@@ -151,7 +151,7 @@ def test_a_person_with_a_newer_computer_too_is_not_given_up(team, tmp_path):
     call_as_old(bea, anna)
     [row] = (peer for peer in anna.pkn("peers")["peers"] if peer["listed"] and peer["name"] == "Bea")
     assert (row["must_upgrade"], row["upgrade_mark"]) == (False, "must upgrade a computer")
-    assert "Bea must upgrade a computer" in output(anna, "team", "show", "aero")
+    assert re.search(r"Bea writer .* must upgrade a computer .*Carla", output(anna, "team", "show", "aero"))
     removal = output(anna, "team", "remove", "aero", "Carla", "--yes")
     assert "a computer of Bea must upgrade pkn" in removal and "keep this computer running" in removal
 
