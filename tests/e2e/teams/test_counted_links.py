@@ -221,7 +221,7 @@ def test_a_mailbox_counts_and_tells_the_guests(tmp_path):
     for person in (anna, *guests):
         person.inside.offset += 9 * DAY_MS
     with awake(sam):
-        assert WAITS in " ".join(sam.run("status").stderr.split()) and not reads(sam)
+        assert "waiting for an admin" in " ".join(sam.run("status").stderr.split()) and not reads(sam)
     with awake(anna):
         assert "mailbox-guests" not in alerts(anna)
         anna.pkn("team", "refuse", "works", id_of(sam))

@@ -151,7 +151,7 @@ async def test_the_first_visit_asks_a_guest_for_the_place(tmp_path):
     await team.found()
     async with awake(Inside("Bruno", tmp_path)) as daemon, browser_of(daemon) as browser:
         assert "Shared folder" in (await browser.send("/welcome", name="Bruno", link=team.link))[1]
-        assert "was reached" in (await browser.send("/circle/mailbox", link=team.link, act="off"))[1]
+        assert "was not reached" in (await browser.send("/circle/mailbox", link=team.link, act="off"))[1]
 
 
 def test_the_24_words_and_the_browser_bring_a_team_back(drive, tmp_path, chromium):
