@@ -69,7 +69,7 @@ def test_a_name_after_invite_invites_that_person(tmp_path):
             ("accept", "pkn join"),
             ("lst", "pkn invite list?"),
             ("nwe", "pkn invite new?"),
-            ("lisa", "pkn invite --name lisa"),
+            ("liste", "pkn invite --name liste"),
             ("Eng", "pkn invite --team Eng"),
             ("1", "takes one of"),
         ):

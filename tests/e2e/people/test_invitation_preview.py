@@ -166,6 +166,6 @@ def test_a_note_that_cannot_become_private_stops_all_before_an_invitation_exists
     )
     Background.current().run(guest.inside.env.store.write(lambda db: list(map(db.execute, lose_text))))
     monkeypatch.setattr("pkn_cli.trust_preview.can_ask", lambda: True)
-    assert "nothing was changed" in guest.run("invite", text="y\n").stderr
+    assert "nothing was changed" in guest.run("invite", text="n\ny\n").stderr
     assert {"Diary", "Recipe"} <= shared_titles(guest)
     assert guest.pkn("invite")["number"] == 1
