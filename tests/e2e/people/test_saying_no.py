@@ -59,7 +59,10 @@ ACTS: dict[str, Callable[[Writing], object]] = {
     "share": lambda it: it.anna.pkn("share", it.public, "--to", it.audience, "--note", WORD),
     "place": lambda it: it.anna.pkn("move", it.page, f"/{WORD}/"),
     "drop": Writing.drop_old_version,
-    "retraction": lambda it: it.anna.pkn("retract", it.publish(), "--yes"),
+    # Outside teams, `pkn retract` only puts an item into the trash.
+    "retraction": lambda it: it.anna.pkn(
+        "erase" if it.audience == "trusted" else "retract", it.publish(), "--yes"
+    ),
     "relayed": lambda it: it.carla.pkn("comment", it.page, f"Carla's {WORD}."),
 }
 """How Anna comes to write each kind of record that has readers."""
