@@ -42,10 +42,10 @@ def test_a_terminal_asks_both_sides(people: People, tmp_path: Path, monkeypatch:
         assert "Doctor" in titles(friend)
         assert "Doctor" not in anna.run("invite", text="y\n").stderr
         monkeypatch.setattr("pkn_cli.trust_preview.can_ask", lambda: True)
-        told = anna.run("invite", text="y\n").stderr
-        assert "- Doctor" in told and "deleted for Fritz" in told
+        told = " ".join(anna.run("invite", text="n\ny\n").stderr.split())
+        assert '"Doctor"' in told and "deleted for Fritz" in told
         [*_, invitation] = anna.pkn("invite", "list")["invitations"]
-        assert "- Diary" in guest.run("join", invitation["invitation"], text="\n").stderr
+        assert '"Diary"' in guest.run("join", invitation["invitation"], text="\n").stderr
         # Another import must not undo it.
         anna.pkn("import", str(tmp_path / "notes"), "--to", "trusted", "--yes")
         assert (titles(friend), titles(guest)) == (set(), {"Diary"})
