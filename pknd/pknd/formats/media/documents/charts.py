@@ -17,6 +17,8 @@ from pknd.formats.media.documents.package import get_attribute, has_ancestor, pa
 
 _MAX_SERIES, _MAX_POINTS = 50, 200
 """Limits on the size of the table. A chart with more points shows a shape, and no values to read."""
+_MAX_READ_POINTS = 10 * _MAX_POINTS
+"""How many points of one series are looked at. Categories have a point at each of their levels."""
 _LOCAL_CELL = re.compile(r"\.\$?([A-Z])\$?(\d{1,3})\b")
 _SYSTEM_DATE_CODES = ("m/d/yyyy", "mm-dd-yy")
 """How a chart spells the system's date format, whatever the country. A cell names it by a number."""
@@ -149,7 +151,8 @@ def _read_points(
     data = next(series.iterchildren(*tags), None)
     if data is None:
         return {}, ()
-    points = [(parse_int(point.get("idx"), 0), point) for point in data.iter("{*}pt")]
+    nodes = islice(data.iter("{*}pt"), _MAX_READ_POINTS)
+    points = [(parse_int(point.get("idx"), 0), point) for point in nodes]
     count = min(max((index for index, _ in points), default=0) + 1, _MAX_POINTS + 1)
     hidden = source.find_hidden(data.findtext("*/{*}f", ""), count)
     code = data.findtext(".//{*}formatCode")

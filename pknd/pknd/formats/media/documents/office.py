@@ -137,6 +137,8 @@ class BlockConverter:
             match local_name(child):
                 case "Fallback" | "rPr" | "pPr":
                     pass
+                case "numCache" | "strCache":
+                    pass  # A chart's points have no paragraphs, and walking a million of them takes seconds.
                 case "p":
                     self._on_paragraph(child, paragraph := make_element("p", parent))
                     self._add_runs(child, paragraph)
