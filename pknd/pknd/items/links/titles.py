@@ -117,7 +117,7 @@ def name_in_link(href: str, folder: str = TOP) -> str:
     if _NON_ITEM_LINK_PATTERN.match(href):
         return ""
     is_wiki = href.startswith("[[")
-    link_target_text = _without_label(href) if is_wiki else href.partition("?")[0]
+    link_target_text = without_label(href) if is_wiki else href.partition("?")[0]
     # In "C# basics" the "#" does not begin a heading.
     name = re.split(r"#(?=[^\s#])" if is_wiki else "#", link_target_text)[0].strip()
     if not name or (is_wiki and not name.startswith(("./", "../"))):
@@ -153,7 +153,7 @@ class TitleResolver:
         """Find the item that a link's title or path leads to, if any."""
         if not (name := name_in_link(href, self.origin.folder)):
             return None
-        spellings = [_without_label(href), name] if href.startswith("[[") else [name, name_in_link(href)]
+        spellings = [without_label(href), name] if href.startswith("[[") else [name, name_in_link(href)]
         spellings += [f"{name.rstrip('/')}/{index}" for index in FOLDER_NOTE_NAMES]
         first_key, *other_keys = dict.fromkeys(map(name_key, spellings))
         if match := self.find_by_key(first_key):
@@ -353,7 +353,7 @@ def backlinks_by_name(db: sqlite3.Connection, item: Cid, *, limit: int) -> list[
     return list(texts.values())
 
 
-def _without_label(href: str) -> str:
+def without_label(href: str) -> str:
     return href[2:-2].partition("|")[0].rstrip("\\").strip()
 
 
