@@ -2,7 +2,6 @@
 
 import sqlite3
 from collections.abc import Container, Mapping
-from urllib.parse import quote
 
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import Cid, cid_text
@@ -12,8 +11,8 @@ from pknd.exporting.front_matter import format_date
 from pknd.exporting.team_layout import shareable_name
 from pknd.formats.capture.syntax.html_markdown import escape_markdown
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
+from pknd.items.links.public_ids import with_id_link
 from pknd.items.links.targets import item_id_in_link
-from pknd.items.links.titles import name_in_link
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.states import current_version, state_of
 
@@ -38,7 +37,7 @@ class Citations:
         for link in reversed(find_links(text) if any(sources.values()) else []):
             item = item_by_link.get(link.target) or item_id_in_link(link.target)
             if item is not None and (source := sources.get(item)):
-                text = _cite(text, link, f"pkn:{cid_text(item)}", *source)
+                text = _cite(text, link, item, *source)
                 self.cited.add(item)
         return text
 
@@ -57,21 +56,18 @@ class Citations:
         return body.title, escape_markdown(f"“{body.title}”, {author}, {day}").replace("|", "\\|")
 
 
-def _cite(text: str, link: FoundLink, address: str, title: str, citation: str) -> str:
+def _cite(text: str, link: FoundLink, item: Cid, title: str, citation: str) -> str:
     """Put a citation into one link. A label that says more than the title stays in front of it."""
     before = text[: link.link_start]
-    if link.form is LinkForm.WIKI and text.startswith("]]", link.end) and not before.endswith("!"):
-        name, _, label = text[link.begin : link.end].partition("|")
-        if heading := name.rstrip("\\").removeprefix(name_in_link(link.target)).partition("#")[2]:
-            address += f"#{quote(heading)}"
+    if link.form is LinkForm.WIKI and not before.endswith("!"):
+        label = text[link.begin : link.end].partition("|")[2]
         is_plain = not label or name_key(label) == name_key(title)
-        words = citation if is_plain else f"{label} ({citation})"
-        return f"{before}[{words}]({address}){text[link.end + 2 :]}"
+        return with_id_link(text, link, item, citation if is_plain else f"{label} ({citation})")
     # After these characters, an id is the value of an attribute or the label of another link.
     if link.form is LinkForm.ID and not before.endswith(('"', "'", "=", "[")):
         is_autolink = before.endswith("<") and text.startswith(">", link.end)
         after = text[link.end + is_autolink :]
-        return f"{before[: len(before) - is_autolink]}[{citation}]({address}){after}"
+        return f"{before[: len(before) - is_autolink]}[{citation}](pkn:{cid_text(item)}){after}"
     if not text.startswith("](", link.link_start) or before.removesuffix(")").endswith(citation):
         return text
     if before.endswith(f"[{title}"):

@@ -65,3 +65,17 @@ async def test_an_export_cites_the_public_notes_that_it_lacks(tmp_path: Path) ->
         async for _ in exports.export_markdown(ExportRequest(str(tmp_path / "again"))):
             pass
         assert (tmp_path / "again" / "Brief.md").read_text("utf-8").count("”, Ben, ") == len(labels)
+
+
+async def test_a_link_in_a_table_keeps_its_heading_in_a_comment_and_an_export(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as browser:
+        kiln = (await write(ben, "## Firing\n\nSlowly.", "public", title="Kiln")).item
+        await settle()
+        table = f"| Step |\n|---|\n| [[{short_reference(kiln)}#Firing\\|his way]] |"
+        brief = (await write(ann, table, "public", title="Brief")).item
+        await browser.send(f"/items/{brief}/comments", text=table)
+        await settle()
+        assert f"| [his way](pkn:{kiln}#Firing) |" in (await seen(ben, brief)).comments[0].text
+        async for _ in ann.import_export.exports.export_markdown(ExportRequest(str(tmp_path / "out"))):
+            pass
+        assert f")](pkn:{kiln}#Firing) |" in (tmp_path / "out" / "Brief.md").read_text("utf-8")
