@@ -7,8 +7,10 @@ import segno
 
 from pkn_protocol.control.invitations import (
     Invitation,
+    InvitationRange,
     InvitationState,
     Joining,
+    Joins,
     JoinState,
     Unreached,
 )
@@ -76,3 +78,12 @@ def test_joining_says_why_it_is_not_connected(daemon: FakeDaemon, run: Run) -> N
     result = run("join", TEXT)
     assert result.exit_code == 0
     assert "pkn untrust Bea" in result.stderr
+
+
+def test_the_list_advises_on_each_stuck_invitation_by_its_number(daemon: FakeDaemon, run: Run) -> None:
+    nearby = replace(JOINING, number=2, out_of_range=InvitationRange.NETWORK)
+    daemon.on("GET", "/v1/joins", Joins((JOINING, nearby, replace(JOINING, number=3, needs_tor=True))))
+    advice = run("join").stderr
+    assert "number 2: the invitation works only in the inviter's network" in advice
+    assert "number 3: from another network, the inviter is reached through Tor" in advice
+    assert "number 1" not in advice

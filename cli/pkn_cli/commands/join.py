@@ -210,12 +210,13 @@ def _print_problems(joining: Joining) -> None:
     )
 
 
-def _note_range(app: App, joining: Joining) -> None:
+def _note_range(app: App, joining: Joining, prefix: str = "") -> None:
     if explanation := range_explanation(joining):
-        app.note(explanation)
+        app.note(prefix + explanation)
         app.note(ways_to_inviter())
     if joining.needs_tor:
-        app.note(f"from another network, the inviter is reached through Tor: {typed('config set tor true')}")
+        command_line = typed("config set tor true")
+        app.note(f"{prefix}from another network, the inviter is reached through Tor: {command_line}")
 
 
 def _list_waiting_invitations(app: App) -> None:
@@ -231,8 +232,8 @@ def _list_waiting_invitations(app: App) -> None:
         ],
         flexible=3,
     )
-    if stuck := [joining for joining in joins if joining.out_of_range or joining.needs_tor]:
-        _note_range(app, stuck[0])
+    for joining in joins:
+        _note_range(app, joining, f"number {joining.number}: ")
     app.note(f"to give one up: {typed('join --give-up N')}")
 
 
