@@ -112,6 +112,39 @@ async def test_a_note_for_friends_becomes_a_page_when_it_is_shared_with_a_circle
         assert (await bens.get(f"/items/{shared}/edit"))[0] == 200
 
 
+async def press_who_can_edit(browser: Browser, item: str, label: str) -> None:
+    [form] = part_of((await browser.get(f"/items/{item}"))[1], "editors").forms
+    [button] = [button for button in form.iter("button") if button.text == label]
+    fields = {button.get("name"): button.get("value")} if button.get("name") else {}
+    assert (await browser.send(form.action, **fields))[0] == 200
+    await settle()
+
+
+async def test_a_teams_note_becomes_a_page_and_a_note_again_without_a_copy(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
+        await anns.send("/write", title="List", text="- tea", to="team", kind="note")
+        item = await arrived(ben, "List")
+        await press_who_can_edit(anns, item, "Let the team edit it")
+        assert 'id="editors"' not in (await bens.get(f"/items/{item}"))[1]
+        assert (await bens.send(f"/items/{item}/editors"))[0] == 403
+        await bens.send(f"/items/{item}/edit", title="List", text="- milk", base=(await seen(ben, item)).id)
+        await reads(ann, item, "- milk")
+        await press_who_can_edit(anns, item, "Let only its author and the admins edit it")
+        assert (await bens.get(f"/items/{item}/edit"))[0] == 403
+        assert await ids(ben, "List") == [item] and (await seen(ben, item)).text == "- milk"
+
+
+async def test_a_page_for_friends_is_closed_to_their_edits_by_the_same_form(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns:
+        await anns.send("/write", title="List", text="- tea", to="trusted", kind="page")
+        item = await arrived(ben, "List")
+        await press_who_can_edit(anns, item, "Take them in on this computer")
+        assert (await seen(ben, item)).friends_edit
+        await press_who_can_edit(anns, item, "Let only me edit it")
+        assert (await seen(ben, item)).editing == "suggest"
+
+
 async def test_a_page_counts_for_its_first_author_after_a_colleague_has_edited_it(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns, browser_of(ben) as bens:
         await ann.social.circles.create("team", CircleRequest(("Ben",)))

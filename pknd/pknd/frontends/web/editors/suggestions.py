@@ -1,4 +1,4 @@
-"""Views that suggest a change, decline a suggestion, and set whether friends can edit a page.
+"""Views that suggest a change, decline a suggestion, and set whether its readers can edit a text.
 
 Accepting a suggestion is a merge, which `pages/versions.py` handles.
 """
@@ -29,7 +29,7 @@ def routes() -> list[WebRoute]:
         get("/items/{item}/suggest", _open_suggestion_editor, phone=True),
         post("/items/{item}/suggest", _send_suggestion, phone=True, when_removed=True),
         post("/items/{item}/decline", _decline_suggestion, phone=True),
-        post("/items/{item}/editors", _set_friends_can_edit),
+        post("/items/{item}/editors", _set_readers_can_edit),
     ]
 
 
@@ -72,8 +72,8 @@ async def _decline_suggestion(request: web.Request) -> web.StreamResponse:
     return redirect_to(f"/items/{request.match_info['item']}#c-{declined.id}")
 
 
-async def _set_friends_can_edit(request: web.Request) -> web.StreamResponse:
+async def _set_readers_can_edit(request: web.Request) -> web.StreamResponse:
     context = request.app[CONTEXT]
-    kind = Kind.PAGE if form_field(await context.read_form(request), "friends") == "yes" else Kind.NOTE
+    kind = Kind.PAGE if form_field(await context.read_form(request), "readers") == "yes" else Kind.NOTE
     edited_item = await context.items.service.edit(request.match_info["item"], EditRequest(kind=kind))
     return redirect_to(f"/items/{edited_item.item}")
