@@ -82,6 +82,34 @@ async def test_no_reader_gets_what_notion_may_have_computed_from_a_private_row(a
     assert "Monday" in shared["Week"].text
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("is_zipped", [True, False])
+async def test_no_reader_gets_a_private_value_through_a_third_row(anna, tmp_path, is_zipped):
+    kim, fire = f"Kim (../Reviews%20{REVIEWS}/Kim%20{KIM}.md)", f"Fire (../Tasks%20{TASKS}/Fire%20{FIRE}.md)"
+    files = {
+        f"Reviews {REVIEWS}.csv": "Name,Pay,State\nKim,77123,Open\nIda,300,Open\n",
+        f"Reviews {REVIEWS}/Kim {KIM}.md": "# Kim\n\nPay: 77123\nState: Open\n\n#private\n",
+        f"Reviews {REVIEWS}/Ida {'2' * 32}.md": "# Ida\n\nPay: 300\nState: Open\n",
+        f"Tasks {TASKS}.csv": f"Name,Staff\nFire,{kim}\n",
+        f"Tasks {TASKS}/Fire {FIRE}.md": f"# Fire\n\nStaff: {kim}\n",
+        f"Goals {NEWS}.csv": f"Name,Task,Cost,State\nSave,{fire},77123,Open\nGrow,{fire},450,Open\n",
+        f"Goals {NEWS}/Save {'3' * 32}.md": f"# Save\n\nTask: {fire}\nCost: 77123\nState: Open\n",
+        f"Goals {NEWS}/Grow {'4' * 32}.md": f"# Grow\n\nTask: {fire}\nCost: 450\nState: Open\n",
+    }
+    if is_zipped:
+        await imported(anna, write(tmp_path, {"notion.zip": zipped(files)}) / "notion.zip")
+    else:
+        write(tmp_path / "notes/notion", files)
+        await imported(anna, write(tmp_path / "notes", {"kale.md": KALE}))
+    shared = {
+        item.title: (await anna.daemon.items.service.show(item.id, fetch=False, timeout_s=0)).text
+        for namesakes in (await items(anna)).values()
+        for item in namesakes
+        if item.audience != "private"
+    }
+    assert "77123" not in str(shared) and "450" in shared["Grow"]
+
+
 def test_a_table_in_notions_html_keeps_its_page_private(tmp_path):
     page = '<html><body><h1 class="page-title">{}</h1><div class="page-body">{}</div></body></html>'.format
     row = f'<td class="cell-title"><a href="Tasks/Fire%20Kim%20{FIRE}.html">Fire Kim</a></td>'

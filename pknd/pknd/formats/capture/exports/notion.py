@@ -7,7 +7,7 @@ file names and links.
 import csv
 import io
 import re
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from contextlib import ExitStack
 from functools import partial
 from itertools import islice
@@ -43,6 +43,7 @@ _WRAPPER_FOLDER_PATTERN = lazy_pattern(
 _LINK_TARGET_PATTERN = lazy_pattern(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
 _PAGE_URL = lazy_pattern(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
 _PROPERTY_VALUE_PATTERN = lazy_pattern(r"(?m)\| ([^|\n]{1,100}) \|$")
+_HEAD_OR_LINK = lazy_pattern(r"^(?:Value|---)$|\]\(")
 _MAX_TABLE_BYTES = 4 * 1024 * 1024
 """Maximum number of bytes read from a database's CSV file, to build the page that shows it as a table."""
 _MAX_ROWS, _MAX_TABLE_CHARS = 1000, 200_000
@@ -140,6 +141,8 @@ class _WorkspaceWriter:
         self._linking_pages_by_target: dict[str, set[str]] = {}
         self._relations: dict[str, set[str]] = {}
         """The pages that the properties of each page link to, all by output path."""
+        self._repeating_rows: set[str] = set()
+        """The rows that repeat a value of a private row, to which they are related through a third row."""
         self._page_titles: dict[str, str] = {}
         """The titles of all pages, by path."""
         self._pages_showing_row: dict[str, set[str]] = {}
@@ -220,6 +223,8 @@ class _WorkspaceWriter:
                 reasons[name] = self._out.private.get(path, "its properties restrict its readers")
             elif self._names_private_row(name):
                 reasons[name] = "it names a private row"
+            elif path in self._repeating_rows:
+                reasons[name] = "it repeats a value of a private row"
         for name, path in self._database_pages.items():
             self._render_table(name, include_rows=False)
             if path in self._private_titles:
@@ -293,9 +298,29 @@ class _WorkspaceWriter:
             for path in newly_private_paths:
                 self._private_titles[path] = self._page_titles.get(path, "")
                 self._out.private[path] = "only private pages show it or its database"
+        self._repeating_rows = set(self._find_repeating_rows())
+
+    def _find_repeating_rows(self) -> Iterator[str]:
+        """Compare values, since hiding every row at that distance would blank much of a workspace."""
+        private = self._private_titles.keys()
+        shared = {row: values for row, values in self._row_values.items() if row not in private}
+        known = {(dirname(row), value) for row, values in shared.items() for value in values}
+        secrets_by_neighbour = {
+            row: {
+                value
+                for target in targets & private
+                for value in self._row_values.get(target, ())
+                if (dirname(target), value) not in known and not _HEAD_OR_LINK.search(value)
+            }
+            for row, targets in self._relations.items()
+        }
+        for row, values in shared.items():
+            if any(values & secrets_by_neighbour.get(near, set()) for near in self._relations.get(row, ())):
+                yield row
 
     def _has_private_relation(self, row: str) -> bool:
-        return not self._private_titles.keys().isdisjoint(self._relations.get(row, ()))
+        is_related = not self._private_titles.keys().isdisjoint(self._relations.get(row, ()))
+        return is_related or row in self._repeating_rows
 
     def _hide_private_words(self, path: str) -> None:
         """Remove what Notion has taken from private pages from the output file `path`, which is not private.
