@@ -4,7 +4,7 @@ A changed file is published only when it has "settled": its text has stayed the 
 period.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from pkn_protocol.values import dataclass, value_class
 
@@ -79,6 +79,13 @@ class ChangeDebouncer:
             if waiting_file.state.content_digest != state.content_digest:
                 waiting_file.last_change_at = now
             waiting_file.state = state
+
+    def rest_together(self, paths: Sequence[str]) -> None:
+        """Count the latest change of any of these files as a change of each."""
+        files = [self._files[path] for path in paths if path in self._files]
+        last_change_at = max((waiting.last_change_at for waiting in files), default=0.0)
+        for waiting in files:
+            waiting.last_change_at = last_change_at
 
     def settled_files(self, now: float) -> dict[str, FileState]:
         """Return the files that have waited long enough by `now`.

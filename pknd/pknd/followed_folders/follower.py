@@ -6,7 +6,8 @@ import sqlite3
 from collections.abc import AsyncGenerator, Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
+from itertools import takewhile
 from math import inf
 from pathlib import Path
 
@@ -72,7 +73,7 @@ from pknd.storage.store.sources.gone_files import (
 )
 from pknd.storage.store.sources.held_back import hash_path
 from pknd.storage.store.sources.link_states import LinkState, set_link_states, with_link_state
-from pknd.storage.store.sources.source_files import Fate, Source, lift_bans, source_at
+from pknd.storage.store.sources.source_files import Fate, Source, has_sources_below, lift_bans, source_at
 
 WATCHED_SCAN_INTERVAL_S = 600.0
 """Time between two scans of a watched folder. Scans are still needed, since an event may get lost."""
@@ -305,7 +306,8 @@ class FolderFollower:
 
         `stamps` has a state hash for each file that the import read.
         """
-        reasons = {file.path: file.note for file in summary.kept_back}
+        # A converted page comes before its original, which has the same path and only waits with it.
+        reasons = {file.path: file.note for file in reversed(summary.kept_back)}
         paths = [path for path in stamps if format_path(Path(path)) in reasons] if reasons else []
 
         def read(db: sqlite3.Connection) -> dict[str, _HeldBackFile]:
@@ -641,6 +643,9 @@ class FolderFollower:
         changed = {path: waiting.get(path) for path in scan_result.changed if self._should_import(path, now)}
         states = await run_in_own_thread(partial(read_file_states, changed))
         self._debouncer.update(states, self._env.monotonic(), first_event_at)
+        # An export's first files look like the user's own, until the file arrives that identifies it.
+        for paths in await self._env.store.read(partial(_group_by_new_folder, self.folder.path, states)):
+            self._debouncer.rest_together(paths)
         stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
         await self._left_out_recorder.record_held_back_copies(stamps)
         await self._disappearances.update(scan_result)
@@ -865,6 +870,16 @@ class FolderFollower:
             )
             # Something may have changed before the watch began.
             self._notify_change()
+
+
+def _group_by_new_folder(root: Path, paths: Iterable[str], db: sqlite3.Connection) -> list[list[str]]:
+    """Group files by their outermost folder that has no items yet. Leave out the files that have none."""
+    is_new = cache(lambda folder: folder.is_relative_to(root) and not has_sources_below(db, folder))
+    groups: dict[Path, list[str]] = {}
+    for path in paths:
+        if new_folders := list(takewhile(is_new, Path(path).parents)):
+            groups.setdefault(new_folders[-1], []).append(path)
+    return list(groups.values())
 
 
 def _find_source(db: sqlite3.Connection, path: Path) -> Source | None:

@@ -1,5 +1,6 @@
 """Exports of other programs that lie unpacked in a larger or followed folder."""
 
+import asyncio
 import json
 import shutil
 from pathlib import Path
@@ -14,7 +15,7 @@ from pknd.formats.capture.exports.notion_folders import NotionFolders
 from pknd.formats.capture.exports.unpacked import entries_by_name
 from tests.support.documents import zipped
 from tests.support.folders import KALE, imported, items, write
-from tests.support.following import following
+from tests.support.following import REST, following
 from tests.support.page import anna
 
 pytestmark = pytest.mark.usefixtures("imports_for_friends")
@@ -217,3 +218,17 @@ async def test_a_public_notion_folder_is_known_after_it_has_moved(anna, tmp_path
     shutil.move(notes / "notion", tmp_path / "moved")
     await imported(anna, tmp_path / "moved", audience="public")
     assert await shared_titles(anna) == ["Kale", "News"]
+
+
+@pytest.mark.slow
+async def test_an_export_that_arrives_slowly_waits_for_the_file_that_identifies_it(tmp_path):
+    async with following(tmp_path, {"kale.md": KALE}, "trusted") as garden:
+        write(garden.folder, {"old/trash/Gone.txt": "I deleted this.", "leek.md": "# Leek\n"})
+        number = 0
+        while number < 12 or not await garden.has("Leek"):
+            number += 1
+            write(garden.folder, {f"old/{number}.txt": f"Note number {number}"})
+            await asyncio.sleep(REST / 4)
+        write(garden.folder, {"old/source/notes.json": json.dumps({"activeNotes": []})})
+        await garden.rests()
+        assert await garden.shared() == {"Kale", "Leek"}
