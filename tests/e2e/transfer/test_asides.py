@@ -151,10 +151,43 @@ def test_a_result_says_that_it_quotes_notes_also_from_afar(short_chain, tmp_path
         assert [hit["section"] for hit in hits] == ["Comment", "Comment"], reader.name
 
 
+def contract(title: str, more: str = "", *, has_comment: bool = True) -> bytes:
+    parts = {"docProps/core.xml": xml(f"<title>{title}</title>")}
+    if has_comment:
+        parts["word/_rels/document.xml.rels"] = related("comments", "comments.xml")
+        parts["word/comments.xml"] = xml(paragraph("Too dear"))
+    return docx(f"The {title} for the kiln is valid until the end of May. {more}", parts)
+
+
 @pytest.mark.slow
-async def test_a_followed_folder_names_those_of_a_later_file(tmp_path: Path) -> None:
+@pytest.mark.parametrize("as_pages", [False, True])
+async def test_a_followed_folder_asks_once_about_each_file(tmp_path: Path, as_pages: bool) -> None:
     async with following(tmp_path, {"plan.md": "# Plan\n"}, "trusted") as garden:
-        write(garden.folder, {"offer.docx": SAMPLES[".docx"][0]})
+        await garden.follow("trusted", pages=as_pages)
+        files = {
+            "offer.docx": contract("Offer"),
+            "lease.docx": contract("Lease", has_comment=False),
+            "talk.eml": bytes(mail("Talk", "Here it is.", files={"talk.pptx": slides()})),
+        }
+        write(garden.folder, files)
         await garden.rests()
-        notes = [(Path(note.path).name, note.note) for note in (await garden.state()).notes]
-        assert notes == [("offer.docx", "readers also get the comments in this file")]
+        await garden.follow()
+        assert await garden.kept() == {"offer.docx", "talk.eml"}
+        assert (await garden.state()).kept_back[0].note == "it holds comments"
+        assert not await garden.has("Offer")
+
+        await garden.share("offer.docx")
+        write(garden.folder, {"offer.docx": contract("Offer", "Or June."), "lease.docx": contract("Lease")})
+        await garden.rests()
+        assert await garden.kept() == {"lease.docx", "talk.eml"}
+        assert {"Offer", "Lease"} <= await garden.shared()
+        assert (await garden.versions("Offer"), await garden.versions("Lease")) == (2, 1)
+
+
+@pytest.mark.slow
+async def test_what_following_has_named_at_first_needs_no_yes_later(tmp_path: Path) -> None:
+    async with following(tmp_path, {"year.pptx": slides()}, "trusted") as garden:
+        assert await garden.shared() == {"year.pptx"}
+        write(garden.folder, {"year.pptx": slides(f"{NOTES} Thank Ida.")})
+        await garden.rests()
+        assert await garden.versions("year.pptx") == 2

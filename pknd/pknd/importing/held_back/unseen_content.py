@@ -13,12 +13,19 @@ from pkn_protocol.control.work import UnshownFile
 from pkn_protocol.mails import name_in_mail
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import LARGE_FILE_BYTES
-from pknd.formats.hidden_content import SEARCHED_KINDS
+from pknd.formats.hidden_content import SEARCHED_KINDS, HiddenContent
 from pknd.importing.job import ImportJob
 from pknd.importing.limits import AtMost, Cause, Limit, NoNewReaders, Wait, keep_as_shared
 from pknd.importing.scan import ImportScan, ScannedFile
-from pknd.items.contents.findings import UNCLEANED, Concern, Finding, consent_token, describe_findings
-from pknd.items.contents.stored_findings import agreed_keys
+from pknd.items.contents.findings import (
+    UNCLEANED,
+    Concern,
+    Finding,
+    consent_token,
+    describe_findings,
+    findings_of_asides,
+)
+from pknd.items.contents.stored_findings import agreed_asides, agreed_keys
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.settings import SHARED_FINDINGS, UNSHOWN_KNOWN
@@ -30,7 +37,7 @@ WAITS_WITH_FILE = Wait(Cause.NOTES, "only a file that waits for your yes shows i
 
 def is_unextracted(finding: Finding) -> bool:
     """Tell whether a finding is about content that pkn neither shows nor searches."""
-    return not finding.is_secret and finding.kind not in SEARCHED_KINDS
+    return isinstance(finding.kind, HiddenContent) and finding.kind not in SEARCHED_KINDS
 
 
 class ContentCheck:
@@ -44,9 +51,25 @@ class ContentCheck:
         self._allowed = frozenset(job.selection.allowed if job.selection else ())
         self._followed_folders = {folder.path for folder in followed_folders(db)}
         self._new_findings: dict[int, list[Finding]] = {}
-        self._pass_findings_to_mails()
+        self._count_asides_as_findings(db)
+        self._pass_findings_to_mails(db)
 
-    def _pass_findings_to_mails(self) -> None:
+    def _count_asides_as_findings(self, db: sqlite3.Connection) -> None:
+        """Let a followed folder ask about speaker's notes and comments, since nobody reads its reports."""
+        scan = self._scan
+        for scanned in [scanned for scanned in scan.files.values() if scanned.asides]:
+            is_asked_with_page = scan.path(scanned.number) in scan.converted.conversions.attachment_paths
+            if not is_asked_with_page and (scan.keeps_audience or self._may_wait(scanned)):
+                scan.put(replace(scanned, findings=(*scanned.findings, *self._find_new_asides(db, scanned))))
+
+    def _find_new_asides(self, db: sqlite3.Connection, scanned: ScannedFile) -> list[Finding]:
+        findings = findings_of_asides(scanned.asides)
+        if not findings or scanned.source is None or scanned.old_audience in (None, PRIVATE):
+            return findings
+        agreed = agreed_asides(db, self._job.env.store.files, self._job.publisher.media, scanned.source.item)
+        return [finding for finding in findings if scanned.is_changed and finding.key not in agreed]
+
+    def _pass_findings_to_mails(self, db: sqlite3.Connection) -> None:
         """Let a followed folder's mail wait for its attachments, since they are no files of the folder."""
         scan = self._scan
         files_by_mail = scan.converted.conversions.files_by_mail
@@ -61,7 +84,7 @@ class ContentCheck:
             findings = [
                 replace(finding, words=f'{finding.words} in "{name_in_mail(scan.path(file.number).name)}"')
                 for file in attached
-                for finding in self._select_unshown(file.findings)
+                for finding in (*self._select_unshown(file.findings), *self._find_new_asides(db, file))
             ]
             scan.put(replace(page, findings=(*page.findings, *findings)))
             passed += attached

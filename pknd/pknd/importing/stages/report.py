@@ -19,7 +19,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import LARGE_FILE_BYTES
-from pknd.formats.hidden_content import describe_asides, hidden_content_warning
+from pknd.formats.hidden_content import HiddenContent, describe_asides, hidden_content_warning
 from pknd.importing.batches import signing_order
 from pknd.importing.file_selection import ignored_files, waiting_folders
 from pknd.importing.held_back.guessed_notes import narrowing_notes
@@ -263,7 +263,9 @@ def _with_one_unshown_warning(
     single_warnings = {
         (
             scanned.file.path.name,
-            hidden_content_warning([found.kind for found in scanned.findings if found.kind]),
+            hidden_content_warning(
+                [found.kind for found in scanned.findings if isinstance(found.kind, HiddenContent)]
+            ),
         )
         for scanned in scan.files.values()
         if scanned.findings

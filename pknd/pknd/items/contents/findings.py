@@ -13,7 +13,7 @@ from pknd.formats.capture.notes.unrendered import has_unrendered_words
 from pknd.formats.capture.parsed_content import Credential, ParsedContent, fingerprint_of
 from pknd.formats.capture.secrets.credentials import credentials_in_document, find_credentials
 from pknd.formats.capture.secrets.files import find_secret_in_data, find_secret_in_file
-from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.missing_text import PASSING_PROBLEMS, ExtractionProblem
 
 _MAX_NAMED_SECRETS = 3
@@ -42,7 +42,7 @@ class Finding:
     concern: Concern
     key: str
     words: str  # They complete "it holds".
-    kind: HiddenContent | None = None  # None for a secret.
+    kind: HiddenContent | Aside | None = None  # None for a secret.
 
     @property
     def is_secret(self) -> bool:
@@ -81,6 +81,10 @@ def findings_of_file(parsed: ParsedContent) -> tuple[Finding, ...]:
             for finding in findings
         )
     return tuple(findings)
+
+
+def findings_of_asides(asides: Iterable[Aside]) -> list[Finding]:
+    return [Finding(Concern.HIDDEN, f"aside-{aside.name}", aside, aside) for aside in asides]
 
 
 def findings_of_lines(lines: Iterable[GuessedLine]) -> list[Finding]:

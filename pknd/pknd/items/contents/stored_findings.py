@@ -31,6 +31,7 @@ from pknd.items.contents.findings import (
     Finding,
     distinct,
     find_unrendered,
+    findings_of_asides,
     findings_of_content,
     findings_of_file,
     findings_of_text,
@@ -128,6 +129,15 @@ def agreed_keys(
     return keys - _KEYS_OF_ONE_VERSION
 
 
+def agreed_asides(db: sqlite3.Connection, files: BlockFiles, reader: MediaReader, item: Cid) -> set[str]:
+    """Collect the keys of the speaker's notes and comments that an item's readers have."""
+    versions = filter(None, (get_record(db, head) for head in state_of(db, item).heads))
+    asides = (aside for version in versions for aside in asides_of_version(db, files, reader, version))
+    return {finding.key for finding in findings_of_asides(asides)}.union(
+        SHARED_FINDINGS.of(item).get(db) or ()
+    )
+
+
 def agreed_lines(db: sqlite3.Connection, files: BlockFiles, item: Cid | None) -> frozenset[GuessedLine]:
     """Collect the guessed lines that other people have in an item's current versions."""
     lines: set[GuessedLine] = set()
@@ -167,11 +177,12 @@ def remember_findings(db: sqlite3.Connection, item: Cid, parsed: ParsedContent, 
     A large file's version is not read again. A converted page lacks the hidden content of its document.
     Passwords are left out, since a weak one could be guessed from its key.
     """
+    asides = [found.key for found in findings_of_asides(parsed.asides)]
     if parsed.path is not None:
         keys = [found.key for found in findings_of_file(parsed) if found.concern is not Concern.LABELLED]
-        SHARED_FINDINGS.of(item).put(db, keys)
-    elif parsed.hidden and parsed.media_type == MARKDOWN:
-        SHARED_FINDINGS.of(item).put(db, [kind.name for kind in parsed.hidden])
+        SHARED_FINDINGS.of(item).put(db, keys + asides)
+    elif (parsed.hidden or asides) and parsed.media_type == MARKDOWN:
+        SHARED_FINDINGS.of(item).put(db, [kind.name for kind in parsed.hidden] + asides)
     elif not is_new:
         SHARED_FINDINGS.of(item).remove(db)
 
