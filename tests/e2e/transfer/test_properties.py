@@ -160,3 +160,20 @@ def test_two_places_of_one_web_page_are_two_bookmarks_with_one_popularity(tmp_pa
         }
         assert len(anna.titles("sheet", "--local")) == 3
         assert "earlier note on it: Ask Emil first." in save(anna, f"{sheet}#gid=1", "Budget sheet", "Done.")
+
+
+@pytest.mark.slow
+def test_an_erasure_takes_the_original_of_a_converted_text(tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    (file := tmp_path / "old.txt").write_text("Café crème für Müller.\nThe code is qqsesame.\n", "cp1252")
+
+    def exported_with_words(name: str) -> list[str]:
+        anna.pkn("export", "markdown", str(tmp_path / name))
+        return [path.name for path in (tmp_path / name).rglob("*.txt") if b"qqsesame" in path.read_bytes()]
+
+    with running(anna):
+        anna.pkn("team", "new", "aero")
+        anna.pkn("publish", str(file), "--to", "aero")
+        assert any(".original." in name for name in exported_with_words("before"))
+        anna.pkn("erase", "--words", "qqsesame", "--team", "aero", "--yes")
+        assert not exported_with_words("after")

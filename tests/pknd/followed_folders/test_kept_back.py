@@ -349,3 +349,15 @@ async def test_an_ignored_file_in_the_cloud_waits_once_it_is_downloaded(tmp_path
             write(garden.folder, {"pay.csv": "a,1\n", "bonus.csv": "b,2\n"})
             await garden.rests()
             assert await garden.kept() == {"pay.csv", "bonus.csv"}
+
+
+@pytest.mark.slow
+async def test_the_renamed_backup_of_an_ignored_note_waits(tmp_path):
+    secret = "# Secret\n\nI will resign in March, and tell nobody before.\n"
+    async with following(tmp_path, {".pknignore": "secret.md\n", "secret.md": secret}) as garden:
+        write(garden.folder, {"secret.md~": secret})
+        write(garden.folder, {"secret.md": "# Secret\n\nI will stay.\n"})
+        await garden.rests()
+        (garden.folder / "secret.md~").rename(garden.folder / "earlier.md")
+        await garden.rests()
+        assert await garden.kept() == {"earlier.md"} and not await garden.shared()
