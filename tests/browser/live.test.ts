@@ -289,6 +289,17 @@ test("a caret and a hidden comment move with their cell, and a deleted cell's ca
   assert.match(ann.text(), /\|right%%secret%%\|\n\non\n\nThe end/);
 });
 
+test("a caret stays in its word when a colleague joins a cell's paragraphs", () => {
+  const [ann, ben] = pair();
+  ann.at("le").type("\n");
+  settle(ann, ben);
+  ben.at("ft");
+  ann.run(joinBackward);
+  settle(ann, ben);
+  ben.type("!");
+  assert.match(ben.text(), /\|left!\|right\|/);
+});
+
 test("a table's edits are merged once, although another tab brings in some of them", () => {
   const [ann, ben] = [new Tab(new Host()), new Tab(new Host())];
   // The daemon would move his value along with her column.

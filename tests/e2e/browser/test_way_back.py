@@ -88,7 +88,7 @@ def test_a_colleague_with_the_defaults_comes_back(chromium: Browser, tmp_path: P
         page.get_by_label("Title").fill("Plans")
         expect(page.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
         her.press("works", within="#sidebar")
-        her.sees("1 item and 1 draft are only on this computer")
+        her.sees("If this computer is lost, you need a backup and your recovery words")
         her.take_clicks()
 
         her.press("Set them up")

@@ -43,8 +43,10 @@ export function mapWithCells(before: Node, after: Node, mapping: Mappable, pos: 
     return table && isConflict(table) ? tablePos + table.nodeSize : mapped;
   const paragraph = mapping.mapResult($old.start(), -1);
   const $kept = paragraph.deleted ? null : after.resolve(paragraph.pos);
-  if ($kept && !isReshaped($old.node(-3), table))
-    return $kept.parent.eq($old.parent) ? $kept.pos + $old.parentOffset : mapped;
+  // A paragraph that was joined to another has lost its start, but not its words.
+  const isKept = $kept !== null || !mapping.mapResult(pos, side).deleted;
+  if (isKept && !isReshaped($old.node(-3), table))
+    return $kept?.parent.eq($old.parent) ? $kept.pos + $old.parentOffset : mapped;
 
   const [old, now] = [$old.node(-3), table].map(rowsOf);
   const $near = $kept?.depth === $old.depth ? $kept : $old;
