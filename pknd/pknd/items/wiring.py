@@ -256,6 +256,7 @@ class ItemServices:
                 self._trash_expiry,
                 (Topic.OWN_TRASH,),
                 waits_for=peers_and_own_computers,  # a restoration, or the deletion of a file's note
+                debounce_seconds=2,  # Each pass reads the whole trash, and a folder arrives in many batches.
                 check_seconds=600,
             ),
             "duplicates": Repair(

@@ -1,7 +1,7 @@
 """The end of an item's time in the user's own trash, which a background repair carries out."""
 
 import sqlite3
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.work import RetractRequest
@@ -38,16 +38,20 @@ class TrashExpiry:
 
     async def is_due(self) -> bool:
         store = self._env.store
-        self._passed_time = await self._clock.read(self._env.now()) if await store.read(_expiring) else None
+        # Reading the trash is the costly part, so it is done once, and holds up no writer.
+        states = await store.read(lambda db: list(_expiring(db)))
+        self._passed_time = await self._clock.read(self._env.now()) if states else None
         if self._passed_time is not None:
-            await store.write(lambda db: start_days(db, _expiring(db), self._env.now()))
-        return bool(await store.read(lambda db: self._find_due(db) or notes_with_trashed_files(db)))
+            await store.write(lambda db: start_days(db, states, self._env.now()))
+        return bool(await store.read(lambda db: self._find_due(db, states) or notes_with_trashed_files(db)))
 
     async def repair(self) -> None:
         store = self._env.store
         # An edit on another computer may have brought such a note back, or have written it.
         await self._restorer.restore_files_of(await store.read(notes_with_trashed_files))
-        due = await store.read(lambda db: {state: is_spared(db, state) for state in self._find_due(db)})
+        due = await store.read(
+            lambda db: {state: is_spared(db, state) for state in self._find_due(db, _expiring(db))}
+        )
         await _try_all(self._retractor.withdraw, [state for state in due if due[state]])
         await _try_all(self._erase, [state for state in due if not due[state]])
 
@@ -65,7 +69,7 @@ class TrashExpiry:
         async for _ in self._retractor.retract_many(targets, request, is_single=True):
             pass
 
-    def _find_due(self, db: sqlite3.Connection) -> list[ItemState]:
+    def _find_due(self, db: sqlite3.Connection, expiring: Iterable[ItemState]) -> list[ItemState]:
         """List the items whose days were over when each of the user's computers was last in step.
 
         A computer that has been silent since may have restored them.
@@ -78,7 +82,7 @@ class TrashExpiry:
         time = min([self._passed_time, *(in_step.get(device, 0) for device in others)])
         return [
             state
-            for state in _expiring(db)
+            for state in expiring
             if (end := end_of_days(db, state)) is not None
             and end <= time
             and (state.trash.is_barred or not successor_items(db, state.item))
@@ -102,9 +106,9 @@ async def _try_all(
             log.event("trash.not_erased", LogLevel.WARNING, item=cid_text(states[0].item), code=error.code)
 
 
-def _expiring(db: sqlite3.Connection) -> list[ItemState]:
-    """List the items for which something is left to do when their days are over."""
-    return [state for state in own_trash(db) if state.trash.kind is Trash.HIDDEN or not is_spared(db, state)]
+def _expiring(db: sqlite3.Connection) -> Iterator[ItemState]:
+    """Yield the items for which something is left to do when their days are over."""
+    return (state for state in own_trash(db) if state.trash.kind is Trash.HIDDEN or not is_spared(db, state))
 
 
 def _awaits_clock(db: sqlite3.Connection, now: int) -> bool:
