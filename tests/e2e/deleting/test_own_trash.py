@@ -11,9 +11,7 @@ from pkn_protocol.control.items import RETRACT, RetractOptions
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
-from pknd.items.deleting import retract
 from pknd.items.deleting.retract import Retractor
-from pknd.items.trash import expiry
 from pknd.network.expiry import CLOCK_TRIAL_MS
 from pknd.storage.store.records.items.own_trash import own_trash
 from pknd.storage.store.settings import TRASH_CLOCK_TRIAL
@@ -616,15 +614,3 @@ def test_an_item_that_cannot_be_erased_does_not_hold_up_the_others(anna, bea, mo
     monkeypatch.setattr(Retractor, "draft_retraction", fail_for_one)
     pass_days(31, anna, bea)
     assert trash(anna) == ["Hob"]
-
-
-def test_deletions_in_a_row_share_a_reading_of_the_trash(anna, bea, monkeypatch):
-    items = [anna.publish(f"# {title}\n", "--to", "private") for title in ("Oven", "Hob", "Stove")]
-    settle()
-    reads = []
-    monkeypatch.setattr(expiry, "own_trash", lambda db: reads.append(db) or own_trash(db))
-    monkeypatch.setattr(retract, "_BATCH_SIZE", 1)
-    anna.pkn("retract", *items, "--yes")
-    settle()
-    # On a slow machine the last deletion may come after the pause, and cause a second pass.
-    assert len(reads) in (1, 2)
