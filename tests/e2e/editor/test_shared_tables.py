@@ -133,7 +133,7 @@ class Writers:
 
     def agree(self) -> None:
         """Wait until each has all steps of the other."""
-        for writing, reading, word in [(self.his, self.hers, " his"), (self.hers, self.his, " hers")]:
+        for writing, reading, word in [(self.his, self.hers, " wren"), (self.hers, self.his, " lark")]:
             visual(writing).press("Control+End")
             writing.keyboard.insert_text(word)
             expect(visual(reading)).to_contain_text(word, timeout=20_000)
@@ -167,9 +167,8 @@ def check_acts(writers: Writers, line: str, her_act: str, his_act: str) -> None:
         assert conflicts == [set(), set()]
     done(hers)
     text = writers.anna.pkn("show", item)["text"]
-    assert all(re.match(r"$|# Desks|\||[<=>]{7}$|The end\. his hers$", each) for each in text.splitlines()), (
-        text
-    )
+    expected_line = r"$|# Desks|\||[<=>]{7}$|The end\. wren lark$"
+    assert all(re.match(expected_line, each) for each in text.splitlines()), text
     old, first, second = map(values_of, (before, *sides))
     if conflicts[0]:
         assert all(value in text for *_, value in (first | second) - old)
