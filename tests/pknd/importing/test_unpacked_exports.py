@@ -5,6 +5,7 @@ import json
 import shutil
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import pytest
 
@@ -109,6 +110,43 @@ async def test_no_reader_gets_a_private_value_through_a_third_row(anna, tmp_path
         if item.audience != "private"
     }
     assert "77123" not in str(shared) and "450" in shared["Grow"]
+
+
+def private_rows(folder: Path, rows: dict[str, dict[str, str]]) -> set[str]:
+    """Export rows such as `Tasks/Fire`, of which Kim is private. A value that is a row is a relation."""
+    names = {name for row in rows for name in row.split("/")}
+    with_id = {name: f"{name} {number:032x}" for number, name in enumerate(sorted(names))}
+    paths = {row: "/".join(map(with_id.get, row.split("/"))) + ".md" for row in rows}
+    links = {row: f"{row.split('/')[1]} (../{quote(path)})" for row, path in paths.items()}
+    files = {}
+    for row, values in rows.items():
+        database, title = row.split("/")
+        lines = "".join(f"{key}: {links.get(value, value)}\n" for key, value in values.items())
+        files[paths[row]] = f"# {title}\n\n{lines}" + "\n#private\n" * (title == "Kim")
+        files[f"{with_id[database]}.csv"] = "Name,Link,Sum,State\n"
+    write(folder, files)
+    folders = NotionFolders()
+    return {row for row, path in paths.items() if folders.find_privacy_reason(folder / path, None)}
+
+
+def test_a_state_that_is_usual_in_its_own_database_repeats_nothing_private(tmp_path):
+    rows = {
+        "Reviews/Kim": {"Sum": "77123", "State": "Done"},
+        "Tasks/Fire": {"Link": "Reviews/Kim"},
+        "Goals/Save": {"Link": "Tasks/Fire", "Sum": "77123", "State": "Done"},
+        "Goals/Grow": {"Link": "Tasks/Fire", "Sum": "450", "State": "Done"},
+        "Goals/Sow": {"Sum": "5", "State": "Done"},
+    }
+    assert private_rows(tmp_path, rows) == {"Reviews/Kim", "Tasks/Fire", "Goals/Save"}
+
+
+def test_a_value_is_not_usual_because_a_hidden_row_has_it(tmp_path):
+    rows = {
+        "Staff/Kim": {"Sum": "77123"},
+        "Staff/Ida": {"Link": "Staff/Kim", "Sum": "77123"},
+        "Staff/Max": {"Link": "Staff/Ida", "Sum": "77123"},
+    }
+    assert private_rows(tmp_path, rows) == rows.keys()
 
 
 def test_a_table_in_notions_html_keeps_its_page_private(tmp_path):

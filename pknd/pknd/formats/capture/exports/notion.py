@@ -303,19 +303,34 @@ class _WorkspaceWriter:
     def _find_repeating_rows(self) -> Iterator[str]:
         """Compare values, since hiding every row at that distance would blank much of a workspace."""
         private = self._private_titles.keys()
-        shared = {row: values for row, values in self._row_values.items() if row not in private}
-        known = {(dirname(row), value) for row, values in shared.items() for value in values}
+        shared = {
+            row: values
+            for row, values in self._row_values.items()
+            if row not in private and private.isdisjoint(self._relations.get(row, ()))
+        }
+        # Each private value comes with the folder of its database.
         secrets_by_neighbour = {
             row: {
-                value
-                for target in targets & private
+                value: dirname(target)
+                for target in sorted(targets & private)
                 for value in self._row_values.get(target, ())
-                if (dirname(target), value) not in known and not _HEAD_OR_LINK.search(value)
+                if not _HEAD_OR_LINK.search(value)
             }
             for row, targets in self._relations.items()
         }
-        for row, values in shared.items():
-            if any(values & secrets_by_neighbour.get(near, set()) for near in self._relations.get(row, ())):
+        repeated = {
+            row: {
+                value: secrets_by_neighbour[near][value]
+                for near in sorted(self._relations.get(row, ()))
+                for value in values
+                if value in secrets_by_neighbour.get(near, ())
+            }
+            for row, values in shared.items()
+        }
+        # A value such as "Done" tells nothing if unrelated rows of either database have it too.
+        usual = {(dirname(row), value) for row in shared for value in shared[row] - repeated[row].keys()}
+        for row, secrets in repeated.items():
+            if any(usual.isdisjoint({(dirname(row), value), (secrets[value], value)}) for value in secrets):
                 yield row
 
     def _has_private_relation(self, row: str) -> bool:
