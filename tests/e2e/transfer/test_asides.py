@@ -10,7 +10,7 @@ from pknd.formats.hidden_content import Aside
 from pknd.formats.media.documents.extraction import document_facts
 from tests.support.chain import short_chain  # noqa: F401
 from tests.support.documents import docx, paragraph, related, xml, zipped
-from tests.support.folders import write
+from tests.support.folders import imported, write
 from tests.support.following import following
 from tests.support.inside_node import settle
 from tests.support.mails import mail
@@ -191,3 +191,34 @@ async def test_what_following_has_named_at_first_needs_no_yes_later(tmp_path: Pa
         write(garden.folder, {"year.pptx": slides(f"{NOTES} Thank Ida.")})
         await garden.rests()
         assert await garden.versions("year.pptx") == 2
+
+
+@pytest.mark.slow
+async def test_a_page_that_release_0_15_made_with_comments_stays_up_to_date(tmp_path, monkeypatch) -> None:
+    async with following(tmp_path, {"plan.md": "# Plan\n"}, "trusted") as garden:
+        with monkeypatch.context() as earlier:
+            earlier.setattr("pknd.items.contents.stored_findings.findings_of_asides", lambda asides: [])
+            earlier.setattr("pknd.importing.held_back.unseen_content.findings_of_asides", lambda asides: [])
+            await garden.follow("trusted", pages=True)
+            write(garden.folder, {"lease.docx": contract("Lease")})
+            await garden.rests()
+        write(garden.folder, {"lease.docx": contract("Lease", "Or June.")})
+        await garden.rests()
+        assert not await garden.kept()
+        assert await garden.versions("Lease") == 2
+
+
+@pytest.mark.slow
+async def test_an_import_of_a_followed_folder_does_not_call_comments_unshown(tmp_path: Path) -> None:
+    async with following(tmp_path, {"lease.docx": contract("Lease", has_comment=False)}, "trusted") as garden:
+        write(garden.folder, {"lease.docx": contract("Lease")})
+        await garden.rests()
+        plan = await imported(garden.one, garden.folder, dry_run=True)
+        assert plan["kept_back"] and not plan["unshown"]
+        await garden.share("lease.docx")
+        assert await garden.versions("Lease") == 2
+
+        write(garden.folder, {"offer.docx": contract("Offer")})
+        await garden.rests()
+        notes = (await imported(garden.one, garden.folder, allows_secrets=True))["notes"]
+        assert [note["note"] for note in notes] == ["readers also get the comments in this file"]

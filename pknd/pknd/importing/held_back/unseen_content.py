@@ -13,7 +13,7 @@ from pkn_protocol.control.work import UnshownFile
 from pkn_protocol.mails import name_in_mail
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import LARGE_FILE_BYTES
-from pknd.formats.hidden_content import SEARCHED_KINDS, HiddenContent
+from pknd.formats.hidden_content import SEARCHED_KINDS, Aside, HiddenContent
 from pknd.importing.job import ImportJob
 from pknd.importing.limits import AtMost, Cause, Limit, NoNewReaders, Wait, keep_as_shared
 from pknd.importing.scan import ImportScan, ScannedFile
@@ -57,10 +57,19 @@ class ContentCheck:
     def _count_asides_as_findings(self, db: sqlite3.Connection) -> None:
         """Let a followed folder ask about speaker's notes and comments, since nobody reads its reports."""
         scan = self._scan
-        for scanned in [scanned for scanned in scan.files.values() if scanned.asides]:
-            is_asked_with_page = scan.path(scanned.number) in scan.converted.conversions.attachment_paths
-            if not is_asked_with_page and (scan.keeps_audience or self._may_wait(scanned)):
-                scan.put(replace(scanned, findings=(*scanned.findings, *self._find_new_asides(db, scanned))))
+        conversions = scan.converted.conversions
+        files = {scan.path(number): scanned for number, scanned in scan.files.items() if scanned.asides}
+        # An original is asked about with its page.
+        attached = files.keys() & conversions.attachment_paths
+        originals = {conversions.path_on_disk(path): files.pop(path) for path in attached}
+        for path, scanned in files.items():
+            if not (scan.keeps_audience or self._may_wait(scanned)):
+                continue
+            findings = self._find_new_asides(db, scanned)
+            # Release 0.15 noted no asides of a page, but its readers have the original.
+            if findings and path in originals and scanned.old_audience == originals[path].old_audience:
+                findings = self._find_new_asides(db, originals[path])
+            scan.put(replace(scanned, findings=(*scanned.findings, *findings)))
 
     def _find_new_asides(self, db: sqlite3.Connection, scanned: ScannedFile) -> list[Finding]:
         findings = findings_of_asides(scanned.asides)
@@ -166,7 +175,9 @@ class ContentCheck:
             is_attachment = verdict.shown_by is not None
             findings = self._select_unshown(scanned.findings, is_attachment=is_attachment)
             is_change_held = bool(scanned.source and verdict.wait and verdict.wait.cause is Cause.UNSHOWN)
-            if not findings or verdict.skip or (verdict.wait and not is_change_held):
+            # pkn shows asides, so a file with nothing else is only named among those that wait.
+            has_unshown = any(not isinstance(finding.kind, Aside) for finding in findings)
+            if not has_unshown or verdict.skip or (verdict.wait and not is_change_held):
                 continue
             is_held = is_change_held or NoticeCode.UNSHOWN.matches(verdict.reason)
             if not is_held and verdict.audience == PRIVATE:
