@@ -319,6 +319,13 @@ class ImportScan:
             return tuple(finding for finding in findings if finding.concern is not Concern.OPAQUE)
         return findings
 
+    def list_originals(self) -> list[tuple[ScannedFile, ScannedFile]]:
+        """Pair each converted page with the document that is attached to it."""
+        conversions = self.converted.conversions
+        on_disk = {path: conversions.path_on_disk(path) for path in conversions.attachment_paths}
+        files = {self.path(number): file for number, file in self.files.items()} if on_disk else {}
+        return [(files[page], files[path]) for path, page in on_disk.items() if {page, path} <= files.keys()]
+
     def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell whether a file is one of the user's own, and not an upload or an entry of an export."""
         path = file.file.path

@@ -18,11 +18,13 @@ from pknd.importing.round_trip.returning_files import ExportMatch
 from pknd.importing.scan import ImportScan, ScannedFile
 from pknd.items.publishing.uploads import is_uploaded
 from pknd.items.sources.circle_items import link_to_existing_item
+from pknd.items.sources.converted_files import find_original
 from pknd.items.sources.existing_items import ExistingItemMatcher, has_content
 from pknd.items.sources.file_matcher import FileMatcher, list_vanished_beside
 from pknd.items.sources.files import digest_of_file, find_source, snapshot_file
 from pknd.social.trust.audiences import widens_audience
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.items.links import linking_items
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS
@@ -112,7 +114,8 @@ class SourceMatcher:
             if legacy_content is not None and digest_of_file(file.path, legacy_content) == source.digest:
                 # Only pkn has changed. A version would undo the trash, or conflict with an edit.
                 source = replace(source, file=replace(source.file, digest=file.digest))
-        if source.path != file.path and read.path in self._scan.converted.conversions.attachment_paths:
+        is_attachment = read.path in self._scan.converted.conversions.attachment_paths
+        if is_attachment and source.path != file.path and file.path not in self.assigned:
             # An equal file belongs to another page, which may have other readers.
             return None
         return self._own_items.advance_source(db, source, file, read.parsed)
@@ -177,10 +180,22 @@ class SourceMatcher:
                 self.assigned[path] = source
         self.matched_paths.update(path for path, file in files.items() if file.stored_source)
         reread(db, blocks, [files[path].number for path in self.assigned])
+        reread(db, blocks, list(self._match_originals(db)))
         # The choice of the earlier zip has shown that its entries are the same files.
         proven = {path for path in files if path.parent in ZIPPED_FOLDERS and path not in self.assigned}
         numbers = (files[path].number for path in (matcher.unproven - proven) & files.keys())
         scan.add_limits((number, _UNPROVEN) for number in numbers if self._lacks_consent(db, number))
+
+    def _match_originals(self, db: sqlite3.Connection) -> Iterator[int]:
+        """Let attached originals follow their pages, and not their names. Yield those whose items change."""
+        for page, original in self._scan.list_originals():
+            if page.source and page.source.path == page.file.path:
+                continue
+            own = page.source and find_original(db, page.source)
+            namesakes = state_of(db, stored.item).lineage if (stored := original.stored_source) else ()
+            if own or any(linking_items(db, item) for item in namesakes):  # Those are another page's.
+                self.assigned[original.file.path] = own
+                yield original.number
 
     def _is_open(self, file: ScannedFile) -> bool:
         """Tell whether a file's item may depend on the other files."""

@@ -143,6 +143,11 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
     scan.add_limits(links.resolve_links().items())
     scan.add_limits(content_check.hold_new_files())
     scan.add_limits(store.read_blocking(matched.held_back_check.check_attachments).items())
+    scan.add_limits(
+        (original.number, WAITS_WITH_FILE)
+        for page, original in scan.list_originals()
+        if original.is_changed and scan.verdict(page.number).wait
+    )
     return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted, content_check))
 
 

@@ -151,5 +151,6 @@ def _skip_unrestored(db: sqlite3.Connection, scan: ImportScan) -> None:
 def _skip_postponed(scan: ImportScan, selection: SelectedFiles) -> None:
     postponed_paths = selection.postponed_paths()
     for number, scanned in list(scan.files.items()):
-        if str(scanned.file.path) in postponed_paths:
+        on_disk = scan.converted.conversions.path_on_disk(scan.path(number))
+        if str(scanned.file.path) in postponed_paths or str(on_disk) in postponed_paths:
             scan.postpone(number)

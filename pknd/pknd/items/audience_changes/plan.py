@@ -126,6 +126,7 @@ class AudienceChangePlan:
     source: bytes | None = None  # names the original in a folder's copy
     base: StoredRecord | None = None  # the version of an earlier copy that this one updates
     guessed_lines: tuple[GuessedLine, ...] = ()  # lines of the item's file that need the user's yes
+    is_attached: bool = False  # the item is an attachment that returns with its note, and stays one
     hands_over_file: bool = False  # the item is a mail that stays, and its file on disk goes to its page
     preconditions: tuple[Precondition, ...] = ()
 

@@ -102,12 +102,12 @@ class AudienceChanger:
         self._change_lock = asyncio.Lock()
         """Lock that serialises changes, so that a double click does not change the audience twice."""
 
-    async def change(self, ref: str, request: ReadersRequest) -> ReadersChanged:
+    async def change(self, ref: str, request: ReadersRequest, *, is_attached: bool = False) -> ReadersChanged:
         """Change an item's audience, and describe the consequences. A dry run only describes them."""
         async with self._change_lock:
             if request.circle is not None:
                 return await self._change_folder(ref, request)
-            return await retry_on_conflict(partial(self._change_item, ref, request, set()))
+            return await retry_on_conflict(partial(self._change_item, ref, request, set(), is_attached))
 
     async def plan_among_others(
         self, item: Cid, request: ReadersRequest, staying: Container[Cid]
@@ -186,7 +186,9 @@ class AudienceChanger:
         async with self._change_lock:
             return await retry_on_conflict(restore)
 
-    async def _change_item(self, ref: str, request: ReadersRequest, scopes: set[object]) -> ReadersChanged:
+    async def _change_item(
+        self, ref: str, request: ReadersRequest, scopes: set[object], is_attached: bool
+    ) -> ReadersChanged:
         store = self._env.store
         people = self._publisher.people
         now = self._env.now()
@@ -217,6 +219,7 @@ class AudienceChanger:
             return reply
         if not request.confirmed:
             await self.require_confirmation(plan)
+        plan = replace(plan, is_attached=is_attached)
         return replace(reply, published=await self._publish_plan(plan, parsed))
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
@@ -471,7 +474,8 @@ class AudienceChanger:
         }
         parsed = replace(replace_item_ids(draft.parsed, ids), kind=plan.kind)
         targets = {href: targets.get(href) or item_id_in_link(href) or NOWHERE for href in hrefs_of(parsed)}
-        draft = replace(draft, parsed=parsed, targets=targets).with_fields(path=plan.path, rank=plan.rank)
+        draft = replace(draft, parsed=parsed, targets=targets, is_attached=plan.is_attached)
+        draft = draft.with_fields(path=plan.path, rank=plan.rank)
         if replaced.outdated_copy is not None:
             # It merges with what the new readers have written since.
             draft = replace(

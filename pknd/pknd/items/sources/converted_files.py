@@ -5,9 +5,11 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, note_suffixes, suffix_of
 from pkn_protocol.pages.history import body_of
+from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.sources.source_files import source_at
+from pknd.storage.store.sources.canonical_paths import is_export_entry
+from pknd.storage.store.sources.source_files import Source, source_at, sources_of
 
 _CONVERTIBLE_SUFFIXES = frozenset(
     {*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html", "rst", "asciidoc"), ".txt", ".mediawiki", ".wiki"}
@@ -26,3 +28,11 @@ def is_converted(db: sqlite3.Connection, path: Path) -> bool:
     version = get_record(db, source.record) or current_version(db, source.item)
     payload = None if version is None else body_of(version.record).payload
     return payload is not None and payload.type == "text/markdown"
+
+
+def find_original(db: sqlite3.Connection, page: Source) -> Source | None:
+    """Find the document that is attached to the page which was converted from it."""
+    version = get_record(db, page.record) or current_version(db, page.item)
+    linked = linked_ids(db, version.record) if version else ()
+    parts = (file for item in linked for file in sources_of(db, item) if is_export_entry(file.path))
+    return next((file for file in parts if file.path.name == page.path.name), None)

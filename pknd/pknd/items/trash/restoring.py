@@ -204,7 +204,8 @@ class Restorer:
         if file.is_hidden_from_readers:
             await self._restore_as_copy(file, audience, RestoreRequest(confirmed=True))
         elif file.heads and widens_audience(present_audience, audience, view):
-            await self._changer.change(cid_text(file.item), ReadersRequest(audience, confirmed=True))
+            request = ReadersRequest(audience, confirmed=True)
+            await self._changer.change(cid_text(file.item), request, is_attached=file.is_attached)
 
     async def _restore_as_copy(self, state: ItemState, audience: str, request: RestoreRequest) -> Restored:
         """Restore an item under a new id. Its former readers are to delete the old one."""

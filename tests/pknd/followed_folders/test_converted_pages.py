@@ -1,0 +1,136 @@
+"""A converted page has one attached original, which follows its file."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.pages.history import body_of
+from pknd.importing.job import ImportJob
+from pknd.importing.stages.match import MatchedFiles, match_files
+from pknd.importing.stages.read import ReadFiles
+from pknd.storage.store.records.lookup import ItemFilter, list_items
+from tests.support.documents import docx, paragraph, related, xml
+from tests.support.folders import imported, note, write
+from tests.support.following import Garden, following
+from tests.support.inside import Inside
+from tests.support.machines import befriend
+from tests.support.mails import mail
+from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
+
+COMMENT = {
+    "word/_rels/document.xml.rels": related("comments", "comments.xml"),
+    "word/comments.xml": xml(paragraph("Too dear")),
+}
+
+
+def document(title: str, more: str = "", **parts: str) -> bytes:
+    return docx(note(title, more)[2:], {"docProps/core.xml": xml(f"<title>{title}</title>"), **parts})
+
+
+async def files_of(reader: Inside) -> dict[bytes, tuple[str | None, int]]:
+    """Return the name and size of each file that somebody reads, by its item."""
+    await settle()
+    found = await reader.env.store.read(lambda db: list_items(db, ItemFilter(now=reader.now()), limit=50))
+    bodies = {held.record.item_id: body_of(held.record) for held in found if held.record.kind == "file"}
+    return {item: (body.name, body.payload.size) for item, body in bodies.items() if body.payload}
+
+
+@asynccontextmanager
+async def following_pages(tmp_path: Path) -> AsyncIterator[tuple[Garden, Inside]]:
+    ben = Inside("Ben", tmp_path)
+    async with following(tmp_path, {"plan.md": "# Plan\n"}, "trusted") as garden, ben.running():
+        await befriend(garden.one, ben)
+        await garden.follow("trusted", pages=True)
+        yield garden, ben
+
+
+async def test_an_original_follows_its_file(tmp_path: Path) -> None:
+    async with following_pages(tmp_path) as (garden, ben):
+        folder = write(garden.folder, {"offer.docx": document("Offer", "We could go lower.", **COMMENT)})
+        await garden.rests()
+        await garden.share("offer.docx")
+        [item] = await files_of(ben)
+        (folder / "offer.docx").rename(folder / "final.docx")
+        await garden.rests()
+        write(folder, {"final.docx": (edited := document("Offer", **COMMENT))})
+        await garden.rests()
+        assert await files_of(ben) == {item: ("final.docx", len(edited))}
+        (folder / "final.docx").rename(tmp_path / "final.docx")
+        await garden.rests()
+        assert not await files_of(ben)
+
+
+@pytest.mark.parametrize("suffix", [".docx", ".eml"])
+async def test_a_returned_attachment_goes_with_its_page_again(tmp_path: Path, suffix: str) -> None:
+    offer = document("Offer")
+    content = offer if suffix == ".docx" else bytes(mail("Talk", note("Talk"), files={"offer.docx": offer}))
+    async with following_pages(tmp_path) as (garden, ben):
+        for name in (f"first{suffix}", f"second{suffix}"):
+            write(garden.folder, {name: content})
+            await garden.rests()
+            assert len(await files_of(ben)) == 1
+            (garden.folder / name).rename(tmp_path / name)
+            await garden.rests()
+            assert not await files_of(ben)
+
+
+async def test_an_original_waits_with_its_page(tmp_path: Path) -> None:
+    async with following_pages(tmp_path) as (garden, ben):
+        write(garden.folder, {"offer.docx": document("Offer")})
+        await garden.rests()
+        before = await files_of(ben)
+        for name in ("offer.docx", "final.docx"):
+            (garden.folder / "offer.docx").rename(garden.folder / name)
+            write(garden.folder, {name: (commented := document("Offer", **COMMENT))})
+            await garden.rests()
+            assert await garden.kept() == {name}
+            assert await files_of(ben) == before
+        await garden.share("final.docx")
+        assert await files_of(ben) == dict.fromkeys(before, ("final.docx", len(commented)))
+
+
+async def test_an_import_gives_each_original_to_its_page(tmp_path: Path) -> None:
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    offer, lease = document("Offer"), document("Lease", "It runs for ten years, and then ends by itself.")
+    folder = write(tmp_path / "papers", {"a.docx": offer, "plan.md": "# Plan\n"})
+
+    async def import_again() -> dict[bytes, tuple[str | None, int]]:
+        assert not (await imported(ann, folder, audience="trusted", pages=True, prune=True))["failed"]
+        return await files_of(ben)
+
+    async with ann.running(), ben.running():
+        await befriend(ann, ben)
+        [first] = await import_again()
+
+        (folder / "a.docx").unlink()
+        write(folder, {"old/b.docx": (edited := document("Offer", "Or June."))})
+        assert await import_again() == {first: ("b.docx", len(edited))}
+        (folder / "old/b.docx").unlink()
+        assert not await import_again()
+
+        # Another document takes the name, and then the first returns.
+        write(folder, {"old/b.docx": lease})
+        [second] = await import_again()
+        write(folder, {"c.docx": edited})
+        files = await import_again()
+        assert files.pop(second) == ("b.docx", len(lease))
+        assert list(files.values()) == [("c.docx", len(edited))]
+
+
+async def test_an_original_is_postponed_with_a_file_that_changes_during_its_import(tmp_path, monkeypatch):
+    async with following_pages(tmp_path) as (garden, ben):
+        offer = garden.folder / "offer.docx"
+
+        async def match_after_a_move(job: ImportJob, read: ReadFiles) -> MatchedFiles:
+            if offer in read.found.paths:
+                offer.rename(tmp_path / offer.name)
+            return await match_files(job, read)
+
+        monkeypatch.setattr("pknd.importing.import_files.match_files", match_after_a_move)
+        write(garden.folder, {offer.name: document("Offer")})
+        await garden.rests()
+        assert not offer.exists() and not await files_of(ben)
