@@ -363,7 +363,9 @@ STEPS = {
 
 
 def thread(detail):
-    return [(comment["id"], comment["speaker"], comment["words"]) for comment in detail["comments"]]
+    """List the comments in order, but edited ones last: who lacks a first version cannot know its time."""
+    comments = sorted(detail["comments"], key=lambda comment: comment["id"] if comment["edited"] else "")
+    return [(comment["id"], comment["speaker"], comment["words"]) for comment in comments]
 
 
 def words_on(detail):
@@ -386,7 +388,8 @@ def check_agreement(life, asked):
     for view in views:
         assert (view["conversation"]["state"], thread(view)) == (state, thread(views[0])), asked
     [(copies,)] = life.anna.asked_of_disk(COPIES, parse_cid(asked.item))
-    assert copies == sum(bool(speaker) for _, speaker, _ in thread(views[0])), f"{asked} has a surplus copy"
+    # These are first versions, which a restored computer lacks of an edited copy.
+    assert copies <= sum(bool(speaker) for _, speaker, _ in thread(views[0])), f"{asked} has a surplus copy"
     assert all(view["comment_count"] == len(view["comments"]) for view in views), asked
     for referral in filter(None, referrals):
         theirs = referral["conversation"]["state"]
