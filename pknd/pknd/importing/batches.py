@@ -34,13 +34,13 @@ from pknd.importing.reporting.sent_copies import sent_copy_notes
 from pknd.importing.scan import ImportScan, describe_failure
 from pknd.importing.structure.folder_planning import FolderPlan
 from pknd.importing.structure.relinking import link_targets
-from pknd.importing.uploaded_documents import is_word_file
 from pknd.items.editing.file_merges import merge_with_edits
 from pknd.items.publishing.analysis import TextAnalysis
 from pknd.items.publishing.drafts import analysis_input_of
 from pknd.items.publishing.origins import ContentOrigin
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
+from pknd.items.sources.converted_files import is_word_file
 from pknd.items.sources.file_versions import with_source_hash
 from pknd.items.sources.planning import FilePlan, draft_file_version
 from pknd.social.trust.own_circles import PRIVATE

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, suffix_of
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
@@ -18,15 +17,12 @@ from pknd.formats.media.pages.converter import page_name
 from pknd.importing.job import ImportJob
 from pknd.items.contents.payloads import possible_sizes
 from pknd.items.sources.circle_items import find_ended_files, match_files
+from pknd.items.sources.converted_files import is_word_file
 from pknd.items.sources.existing_items import has_content
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import get_record, stored_versions
 from pknd.storage.store.sources.uploads import items_without_file
-
-
-def is_word_file(path: Path) -> bool:
-    return suffix_of(path.name) in WORD_PROCESSOR_SUFFIXES
 
 
 def choose_documents(db: sqlite3.Connection, job: ImportJob, paths: Sequence[Path]) -> dict[Path, bool]:

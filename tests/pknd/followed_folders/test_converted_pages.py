@@ -6,13 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pknd.importing.job import ImportJob
 from pknd.importing.stages.match import MatchedFiles, match_files
 from pknd.importing.stages.read import ReadFiles
 from pknd.storage.store.records.lookup import ItemFilter, list_items
 from tests.support.documents import docx, paragraph, related, xml
-from tests.support.folders import imported, note, write
+from tests.support.folders import imported, items, note, write
 from tests.support.following import Garden, following
 from tests.support.inside import Inside
 from tests.support.machines import befriend
@@ -134,3 +136,29 @@ async def test_an_original_is_postponed_with_a_file_that_changes_during_its_impo
         write(garden.folder, {offer.name: document("Offer")})
         await garden.rests()
         assert not offer.exists() and not await files_of(ben)
+
+
+@pytest.mark.parametrize("audience", ["private", "trusted"])
+@pytest.mark.parametrize("entrance", ["import", "publish"])
+async def test_a_renamed_document_stays_a_page_without_the_option(tmp_path, audience, entrance) -> None:
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    folder = write(tmp_path / "papers", {"a.docx": document("Offer"), "plan.md": "# Plan\n"})
+
+    async def offers() -> list[tuple[str, str]]:
+        return [(item.item, item.audience) for item in (await items(ann))["Offer"] if item.kind != Kind.FILE]
+
+    async with ann.running(), ben.running():
+        await befriend(ann, ben)
+        publish = ann.daemon.items.service.publish
+        if entrance == "import":
+            await imported(ann, folder / "a.docx", audience=audience, pages=True)
+        else:
+            await publish(PublishRequest(path=str(folder / "a.docx"), audience=audience, kind=Kind.PAGE))
+        [page] = await offers()
+        (folder / "old").mkdir()
+        moved = (folder / "a.docx").rename(folder / "old/b.docx")
+        await imported(ann, folder, audience="trusted", prune=True)
+        assert await offers() == [page]
+        renamed = moved.rename(moved.with_name("c.docx"))
+        assert (await publish(PublishRequest(path=str(renamed)))).item == page[0]
+        assert bool(await files_of(ben)) == (audience == "trusted")

@@ -52,6 +52,7 @@ from pknd.items.publishing.uploads import safe_file_name
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.references import find_item, find_with_state
 from pknd.items.sources.converted_files import is_converted
+from pknd.items.sources.file_matcher import find_renamed_pages
 from pknd.items.sources.file_versions import stable_source_hash, with_source_hash
 from pknd.items.sources.files import snapshot_file
 from pknd.items.sources.publish import (
@@ -138,7 +139,9 @@ class DocumentConverter:
         path = await asyncio.to_thread(canonical_path, Path(request.path))
         if request.kind is Kind.PAGE and stays_source(path):
             return ConversionResult(notes=(f"it stays source text, because {STAYS_SOURCE_REASON}",))
-        was_converted_before = await store.read(partial(is_converted, path=path))
+        was_converted_before = await store.read(
+            lambda db: is_converted(db, path) or path in find_renamed_pages(db, store.files, [path])
+        )
         try:
             page = (
                 await asyncio.to_thread(self._convert_file, path)

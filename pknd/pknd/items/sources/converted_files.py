@@ -16,6 +16,10 @@ _CONVERTIBLE_SUFFIXES = frozenset(
 )
 
 
+def is_word_file(path: Path) -> bool:
+    return suffix_of(path.name) in WORD_PROCESSOR_SUFFIXES
+
+
 def may_convert(path: Path) -> bool:
     """Tell from a file's suffix whether the file can be converted to a page."""
     return suffix_of(path.name) in _CONVERTIBLE_SUFFIXES

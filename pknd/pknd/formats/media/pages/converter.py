@@ -276,6 +276,10 @@ def page_name(path: Path) -> str:
     return f"{file_stem(path)}.md"
 
 
+def name_ending(data: bytes, suffix: str) -> str:
+    return f"-{blake2b(data, digest_size=5).hexdigest()}{suffix}"
+
+
 class _PagePictures:
     """The pictures of one page.
 
@@ -288,7 +292,7 @@ class _PagePictures:
         self._bytes_left = MAX_FILE_BYTES
 
     def make_name(self, data: bytes, suffix: str) -> str:
-        return f"{self._stem}-{blake2b(data, digest_size=5).hexdigest()}{suffix}"
+        return self._stem + name_ending(data, suffix)
 
     def add(self, data: bytes | None, suffix: str) -> str:
         """Keep a picture and return its href. If `data` is missing, the href is reported as a dead link."""

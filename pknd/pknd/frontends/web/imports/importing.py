@@ -20,9 +20,9 @@ from pknd.frontends.web.imports import folder_readers
 from pknd.frontends.web.imports.sources import ticked_consents
 from pknd.frontends.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.frontends.web.routing import WebRoute, get, post
-from pknd.importing.uploaded_documents import is_word_file
 from pknd.items.publishing.typed_folders import checked_optional_folder
 from pknd.items.publishing.uploads import is_empty_file
+from pknd.items.sources.converted_files import is_word_file
 from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import AUDIENCES, find_audience
 from pknd.social.trust.own_circles import PRIVATE
