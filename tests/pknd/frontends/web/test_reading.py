@@ -24,8 +24,8 @@ from tests.support.settling import settle
 from tests.support.sizes import sizes
 from tests.support.wiki import CIRCLE, change, page, wiki
 
-STEPS_TO_COUNT = 18 + 4
-"""SQLite's steps for one comment: to count it if it is visible, and to see that it links no note."""
+STEPS_TO_COUNT = 26 + 4 + 4
+"""SQLite's steps for one comment: to count it, to see that its thread is whole, and that it links no note."""
 
 
 async def cost_of_view(browser: Browser, item: str) -> Counter[str]:

@@ -14,8 +14,8 @@ from pknd.storage.store.settings import OWNER_SQL
 _FROM_COMMENTS = "FROM record INDEXED BY record_about WHERE item = ?1 AND kind = 'comment' AND shown"
 # An id that another record names is an earlier version or wording, or was erased. A deletion leaves replies.
 _SELECT_ABSENT_SUBJECTS = (
-    "SELECT subject, EXISTS (SELECT 1 FROM replaced WHERE old = subject)"
-    f" FROM (SELECT DISTINCT subject {_FROM_COMMENTS}) AS comment WHERE subject <> ?1"
+    f"WITH comment AS MATERIALIZED (SELECT DISTINCT subject {_FROM_COMMENTS})"
+    " SELECT subject, EXISTS (SELECT 1 FROM replaced WHERE old = subject) FROM comment WHERE subject <> ?1"
     " AND NOT EXISTS (SELECT 1 FROM record WHERE id = comment.subject)"
     " AND subject NOT IN (SELECT item FROM retracted) AND subject NOT IN (SELECT id FROM retracted_record)"
     " AND NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
