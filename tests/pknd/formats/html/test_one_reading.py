@@ -72,6 +72,10 @@ def test_capture_finds_what_the_renderer_shows(texts: int) -> None:
         check(generated(seed), Random(seed))
 
 
+def test_a_description_may_begin_below_its_colon() -> None:
+    check("Term\n:\n\n    [a](x1.md)\n", Random(0))
+
+
 @pytest.mark.parametrize(("opening", "margin"), [("", ""), ("  ", "  "), ("    ", "    "), *_CONTAINERS])
 def test_the_index_has_the_headings_that_the_renderer_shows_after_code(opening: str, margin: str) -> None:
     closings = ("", "```", f"{margin}```", f"{margin}    ```", f"{margin}~~~", f"{margin}- ```")

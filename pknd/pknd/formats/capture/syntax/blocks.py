@@ -47,7 +47,7 @@ _BLOCK_OPENING = lazy_pattern(
     rf"|(?P<item>[-*+]|{_LIST_NUMBER})(?: {{1,4}}(?! )| |$)"
     r"|(?:!!!|\?\?\?\+?+)(?P<admonition> *+)(?=.)|(?P<footnote>\[\^[^\] ]+\]: *)"
     rf"|(?P<tab>(?:{extensions.CONTENT_TAB.pattern}|{extensions.MARKDOWN_ELEMENT.pattern})$)"
-    r"|(?P<html><)|(?P<callout>:::|\{% *(?:end)?hint)|(?P<formula>\$\$)|(?P<description>[:~] )"
+    r"|(?P<html><)|(?P<callout>:::|\{% *(?:end)?hint)|(?P<formula>\$\$)|(?P<description>[:~](?: |$))"
 )
 _HEADING_UNDERLINE = lazy_pattern(r"=+|-+")
 _TABLE_DELIMITER_ROW = lazy_pattern(r"(?!- |-$)\|?+ *+:?-++:? *+(?>\| *:?-+:? *)*+\|?")
@@ -338,7 +338,7 @@ class _BlockReader:
         if next_two_lines[:1] == [""] and not next_two_lines[-1].lstrip(" ").startswith((":", "~")):
             return line_index + 1  # Most paragraphs are one line.
         next_index = line_index + 2 if self._line_in_container(line_index + 1) == "" else line_index + 1
-        is_term = (self._line_in_container(next_index) or "").lstrip(" ").startswith((": ", "~ "))
+        is_term = (self._line_in_container(next_index) or "").lstrip(" ")[:2].rstrip(" ") in (":", "~")
         last = line_index
         while not self._ends_paragraph(last) and not (is_term and last > line_index + _MAX_HEADING_LINES):
             last += 1
