@@ -116,7 +116,7 @@ def private_rows(folder: Path, rows: dict[str, dict[str, str]]) -> set[str]:
     """Export rows such as `Tasks/Fire`, of which Kim is private. A value that is a row is a relation."""
     names = {name for row in rows for name in row.split("/")}
     with_id = {name: f"{name} {number:032x}" for number, name in enumerate(sorted(names))}
-    paths = {row: "/".join(map(with_id.get, row.split("/"))) + ".md" for row in rows}
+    paths = {row: "/".join(with_id[name] for name in row.split("/")) + ".md" for row in rows}
     links = {row: f"{row.split('/')[1]} (../{quote(path)})" for row, path in paths.items()}
     files = {}
     for row, values in rows.items():
