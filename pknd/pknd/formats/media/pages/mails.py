@@ -2,7 +2,6 @@
 
 import re
 from dataclasses import replace
-from hashlib import blake2b
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from urllib.parse import quote
@@ -32,6 +31,7 @@ from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.removal import may_reveal_location, strip_camera_metadata
 from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.facts import MAX_MAIL_FILES, PICTURE_TYPES, Facts
+from pknd.formats.media.pages.converter import name_ending
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.missing_text import PASSING_PROBLEMS, ExtractionProblem
 
@@ -304,4 +304,4 @@ def _unique_name(name: str, data: bytes) -> str:
     stem = stem.encode()[:_MAX_STEM_BYTES].decode(errors="ignore")
     if suffix in NOTE_SUFFIXES and suffix not in (".txt", ".html", ".htm"):
         suffix += ".txt"  # A note would not move or go with its page.
-    return f"{stem}-{blake2b(data, digest_size=5).hexdigest()}{suffix}"
+    return stem + name_ending(data, suffix)
