@@ -319,7 +319,7 @@ class ImportScan:
             return tuple(finding for finding in findings if finding.concern is not Concern.OPAQUE)
         return findings
 
-    def list_originals(self) -> list[tuple[ScannedFile, ScannedFile]]:
+    def pair_pages_with_originals(self) -> list[tuple[ScannedFile, ScannedFile]]:
         """Pair each converted page with the document that is attached to it."""
         conversions = self.converted.conversions
         on_disk = {path: conversions.path_on_disk(path) for path in conversions.attachment_paths}

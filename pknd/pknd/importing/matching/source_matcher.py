@@ -188,7 +188,7 @@ class SourceMatcher:
 
     def _match_originals(self, db: sqlite3.Connection) -> Iterator[int]:
         """Let attached originals follow their pages, and not their names. Yield those whose items change."""
-        for page, original in self._scan.list_originals():
+        for page, original in self._scan.pair_pages_with_originals():
             if page.source and page.source.path == page.file.path:
                 continue
             own = page.source and find_original(db, page.source)

@@ -145,7 +145,7 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
     scan.add_limits(store.read_blocking(matched.held_back_check.check_attachments).items())
     scan.add_limits(
         (original.number, WAITS_WITH_FILE)
-        for page, original in scan.list_originals()
+        for page, original in scan.pair_pages_with_originals()
         if original.is_changed and scan.verdict(page.number).wait
     )
     return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted, content_check))

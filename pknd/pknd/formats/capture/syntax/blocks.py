@@ -338,7 +338,8 @@ class _BlockReader:
         if next_two_lines[:1] == [""] and not next_two_lines[-1].lstrip(" ").startswith((":", "~")):
             return line_index + 1  # Most paragraphs are one line.
         next_index = line_index + 2 if self._line_in_container(line_index + 1) == "" else line_index + 1
-        is_term = (self._line_in_container(next_index) or "").lstrip(" ")[:2].rstrip(" ") in (":", "~")
+        opening = _BLOCK_OPENING.match((self._line_in_container(next_index) or "").lstrip(" "))
+        is_term = opening is not None and opening.lastgroup == "description"
         last = line_index
         while not self._ends_paragraph(last) and not (is_term and last > line_index + _MAX_HEADING_LINES):
             last += 1
