@@ -290,14 +290,22 @@ test("a caret and a hidden comment move with their cell, and a deleted cell's ca
 });
 
 test("a caret stays in its word when a colleague joins a cell's paragraphs", () => {
-  const [ann, ben] = pair();
-  ann.at("le").type("\n");
-  settle(ann, ben);
-  ben.at("ft");
-  ann.run(joinBackward);
-  settle(ann, ben);
-  ben.type("!");
-  assert.match(ben.text(), /\|left!\|right\|/);
+  for (const [back, expected] of [
+    [0, "|left!|right|"],
+    [2, "|le!ft|right|"],
+  ] as const) {
+    const [ann, ben] = pair();
+    ann.at("le").type("\n");
+    settle(ann, ben);
+    ben.at("ft");
+    ben.dispatch(
+      ben.state.tr.setSelection(TextSelection.create(ben.state.doc, ben.state.selection.from - back)),
+    );
+    ann.run(joinBackward);
+    settle(ann, ben);
+    ben.type("!");
+    assert.ok(ben.text().includes(expected), ben.text());
+  }
 });
 
 test("a table's edits are merged once, although another tab brings in some of them", () => {

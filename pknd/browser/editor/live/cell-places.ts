@@ -44,7 +44,7 @@ export function mapWithCells(before: Node, after: Node, mapping: Mappable, pos: 
   const paragraph = mapping.mapResult($old.start(), -1);
   const $kept = paragraph.deleted ? null : after.resolve(paragraph.pos);
   // A paragraph that was joined to another has lost its start, but not its words.
-  const isKept = $kept !== null || !mapping.mapResult(pos, side).deleted;
+  const isKept = $kept !== null || !mapping.mapResult(pos, side).deletedAcross;
   if (isKept && !isReshaped($old.node(-3), table))
     return $kept?.parent.eq($old.parent) ? $kept.pos + $old.parentOffset : mapped;
 
