@@ -41,6 +41,12 @@ async def files_of(reader: Inside) -> dict[bytes, tuple[str | None, int]]:
     return {item: (body.name, body.payload.size) for item, body in bodies.items() if body.payload}
 
 
+async def kinds_of(reader: Inside) -> dict[bytes, str]:
+    await settle()
+    found = await reader.env.store.read(lambda db: list_items(db, ItemFilter(now=reader.now()), limit=50))
+    return {held.record.item_id: held.record.kind for held in found}
+
+
 @asynccontextmanager
 async def following_pages(tmp_path: Path) -> AsyncIterator[tuple[Garden, Inside]]:
     ben = Inside("Ben", tmp_path)
@@ -161,4 +167,61 @@ async def test_a_renamed_document_stays_a_page_without_the_option(tmp_path, audi
         assert await offers() == [page]
         renamed = moved.rename(moved.with_name("c.docx"))
         assert (await publish(PublishRequest(path=str(renamed)))).item == page[0]
-        assert bool(await files_of(ben)) == (audience == "trusted")
+        names = [name for name, _ in (await files_of(ben)).values()]
+        assert names == (["c.docx"] if audience == "trusted" else [])
+
+
+@pytest.mark.parametrize("name", ["offer.docx", "offer.html"])
+@pytest.mark.parametrize("move", ["file", "folder"])
+async def test_a_page_stays_one_when_its_file_or_folder_is_renamed(tmp_path, name, move) -> None:
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    html = f"<html><title>Offer</title><p>{note('Offer')[2:]}</p></html>"
+    folder = write(tmp_path / "papers", {name: html if name.endswith(".html") else document("Offer")})
+    async with ann.running(), ben.running():
+        await befriend(ann, ben)
+        await imported(ann, folder, audience="trusted", pages=True)
+        before = await kinds_of(ben)
+        if move == "file":
+            (folder / name).rename(folder / f"final-{name}")
+        else:
+            folder = folder.rename(tmp_path / "archive")
+        await imported(ann, folder, audience="trusted", prune=True)
+        assert await kinds_of(ben) == before and len(before) == 2
+
+
+async def test_a_copy_of_a_converted_document_stays_a_file(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    folder = write(tmp_path / "papers", {"a.docx": document("Offer")})
+    async with ann.running():
+        await imported(ann, folder, audience="trusted", pages=True)
+        copy = write(tmp_path / "sent", {"b.docx": document("Offer")}) / "b.docx"
+        await ann.daemon.items.service.publish(PublishRequest(path=str(copy)))
+        assert sorted(name for name, _ in (await files_of(ann)).values()) == ["a.docx", "b.docx"]
+        assert len(await kinds_of(ann)) == 3
+
+
+@pytest.mark.parametrize("first", ["import", "publish"])
+@pytest.mark.parametrize("second", ["import", "publish"])
+async def test_a_new_friend_gets_only_the_latest_original(tmp_path, first, second) -> None:
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    path = write(tmp_path / "papers", {"a.docx": document("Offer", "We could go lower.")}) / "a.docx"
+
+    async def share(entrance: str) -> None:
+        if entrance == "import":
+            await imported(ann, path.parent, audience="trusted", pages=True)
+        else:
+            request = PublishRequest(path=str(path), audience="trusted", kind=Kind.PAGE)
+            await ann.daemon.items.service.publish(request)
+
+    async with ann.running(), ben.running():
+        await share(first)
+        path.write_bytes(edited := document("Offer"))
+        await share(second)
+        await befriend(ann, ben)
+        assert list((await files_of(ben)).values()) == [("a.docx", len(edited))]
+        again = await imported(ann, path.parent, audience="trusted")
+        assert again["imported"] == 0
+        path.unlink()
+        write(path.parent, {"plan.md": "# Plan\n"})  # An empty folder is never pruned.
+        await imported(ann, path.parent, audience="trusted", prune=True)
+        assert not await files_of(ben)

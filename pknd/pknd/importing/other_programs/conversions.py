@@ -22,7 +22,6 @@ from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import wait_for_thread
 from pknd.formats.capture.exports.archive_privacy import is_kept_private, make_private_if_archive
-from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.files.parse_cache import ParseCache
 from pknd.formats.capture.files.reading import capture_file, format_path, utf8_file_name
 from pknd.formats.capture.files.unreadable import UNREADABLE
@@ -44,12 +43,10 @@ from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, c
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.pandoc import NoPandoc
 from pknd.items.publishing.mails import WHOLE_MAIL_ADVICE
-from pknd.items.sources.converted_files import is_converted
+from pknd.items.sources.converted_files import is_converted, source_path_of_attachment
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.sources.source_files import SourceFile
 
-_ATTACHMENTS_ROOT = EXPORTS_ROOT / "converted"
 _WIKI_INTERNALS_OMISSION = OmissionKind(
     "old revision or internal file of DokuWiki",
     "old revisions and internal files of DokuWiki",
@@ -253,7 +250,7 @@ class PageConversions:
             return path
         file, stored_path = self._attachments[path]
         # A changed original has another name in its page, and is the same item.
-        return _ATTACHMENTS_ROOT / make_import_key(str(file.parent)) / stored_path.name
+        return source_path_of_attachment(file, stored_path.name)
 
     def shown_path(self, path: Path) -> Path:
         """Return the path by which messages name an attachment. A mail's file lies within its mail."""

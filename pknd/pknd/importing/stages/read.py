@@ -28,7 +28,7 @@ from pknd.importing.scan import ImportScan, ScannedFile, begin_scan
 from pknd.importing.unread_files import UnreadFiles
 from pknd.importing.uploaded_documents import choose_documents
 from pknd.items.publishing.drafts import analysis_input_of
-from pknd.items.sources.file_matcher import find_renamed_pages
+from pknd.items.sources.converted_files import find_renamed_pages
 from pknd.items.sources.files import is_emptied
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.canonical_paths import ZIPPED_FOLDERS
@@ -94,7 +94,7 @@ async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progre
         lambda db: [path for path in converted.convertible_files(paths) if scan.may_convert(db, path)]
     )
     chosen = await job.read_store(lambda db: choose_documents(db, job, paths))
-    renamed = await job.read_store(lambda db: {*find_renamed_pages(db, block_files, paths, job.folders)})
+    renamed = await job.read_store(lambda db: {*find_renamed_pages(db, {*convertible_paths})})
     conversion_steps = conversions.convert(
         job.env,
         job.publisher.media,

@@ -47,7 +47,7 @@ from pknd.items.publishing.web_pages import WebPage
 from pknd.items.references import find_item, find_record, find_with_state
 from pknd.items.remarks.seen_readers import check_readers_unchanged
 from pknd.items.remarks.service import audience_of_remark
-from pknd.items.sources.publish import UnchangedItem, prepare_publication
+from pknd.items.sources.publish import Amendment, UnchangedItem, prepare_publication
 from pknd.items.versions.item_text import ItemText, merge_version_texts, merged_text
 from pknd.items.versions.shown_text import fetch_current_text
 from pknd.items.versions.suggestions import StoredSuggestion
@@ -94,7 +94,12 @@ class AttachmentService:
         self._contents = contents
 
     async def prepare_upload(
-        self, request: PublishRequest, item: str | None = None, *, origin: ContentOrigin = ContentOrigin.TYPED
+        self,
+        request: PublishRequest,
+        item: str | None = None,
+        *,
+        origin: ContentOrigin = ContentOrigin.TYPED,
+        amend: Amendment | None = None,
     ) -> Upload:
         """Prepare a file as a signed attachment, without storing it yet."""
         publisher = self._publisher
@@ -119,6 +124,7 @@ class AttachmentService:
             default_audience=PRIVATE,
             is_attached=True,
             origin=origin,
+            amend=amend,
         )
         if isinstance(prepared_publication, UnchangedItem):
             raise TypeError("a copy always begins its own history")
@@ -130,7 +136,7 @@ class AttachmentService:
         )
         warnings += current_consent().take_warnings(warnings)
         return Upload(
-            cid_text(signed_draft.record.id),
+            cid_text(signed_draft.record.item_id),
             _payload_size(signed_draft.record),
             publisher.defer(signed_draft, *preconditions),
             warnings,

@@ -51,8 +51,12 @@ from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.items.publishing.uploads import safe_file_name
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.references import find_item, find_with_state
-from pknd.items.sources.converted_files import is_converted
-from pknd.items.sources.file_matcher import find_renamed_pages
+from pknd.items.sources.converted_files import (
+    find_original,
+    find_renamed_pages,
+    is_converted,
+    source_path_of_attachment,
+)
 from pknd.items.sources.file_versions import stable_source_hash, with_source_hash
 from pknd.items.sources.files import snapshot_file
 from pknd.items.sources.publish import (
@@ -72,7 +76,7 @@ from pknd.storage.store.records.items.other_writers import OtherWriters
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
 from pknd.storage.store.sources.canonical_paths import canonical_path
-from pknd.storage.store.sources.source_files import Source, sources_of
+from pknd.storage.store.sources.source_files import Source, audience_of_source, sources_of
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
@@ -140,7 +144,7 @@ class DocumentConverter:
         if request.kind is Kind.PAGE and stays_source(path):
             return ConversionResult(notes=(f"it stays source text, because {STAYS_SOURCE_REASON}",))
         was_converted_before = await store.read(
-            lambda db: is_converted(db, path) or path in find_renamed_pages(db, store.files, [path])
+            lambda db: is_converted(db, path) or path in find_renamed_pages(db, [path])
         )
         try:
             page = (
@@ -299,6 +303,10 @@ class DocumentConverter:
         """
         uploads: dict[str, Upload] = {}
         notes = list(page.losses.warnings())
+
+        def continue_original(upload: UnsignedVersion) -> UnsignedVersion:
+            return self._env.store.read_blocking(lambda db: _continue_original(db, draft, upload))
+
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
             files = {name: Path(folder, name) for name in page.pictures}
             for name, path in (files | ({page.original: original} if page.original else {})).items():
@@ -312,7 +320,9 @@ class DocumentConverter:
                 try:
                     # The check of the page covers the file that it was made from.
                     uploads[quote(name)] = await self._attachment_service.prepare_upload(
-                        request, origin=ContentOrigin.PLANNED
+                        request,
+                        origin=ContentOrigin.PLANNED,
+                        amend=None if name in files else continue_original,
                     )
                 except DomainError as error:
                     if error.code != ErrorCode.TOO_LARGE:
@@ -335,6 +345,27 @@ def _draft_as_page(
     for source in sources_of(db, state.item)[:1]:
         draft = replace(draft, source=snapshot_file(source.path, page.parsed, aliases_of(page.parsed)))
     return draft.with_fields(source=stable_source_hash(db, state, file, parsed.name))
+
+
+def _continue_original(
+    db: sqlite3.Connection, page: UnsignedVersion, upload: UnsignedVersion
+) -> UnsignedVersion:
+    """Let a page's new original replace the earlier one, whose words the user may have removed."""
+    if page.source is None:
+        return upload
+    document = page.source.path
+    source = snapshot_file(
+        source_path_of_attachment(document, document.name), replace(upload.parsed, is_temporary=True)
+    )
+    for page_source in sources_of(db, page.item) if page.item else ():
+        if (old := find_original(db, page_source)) and (base := current_version(db, old.item)):
+            state = state_of(db, old.item)
+            if audience_of_source(db, old) == upload.audience and not (state.is_trashed or state.ended):
+                draft = draft_next_version(
+                    state, base.record, upload.parsed, find_replaced_ids(db, state.heads)
+                )
+                return replace(draft, origin=upload.origin, source=source, moved_from=old.path)
+    return replace(upload, source=source)
 
 
 def _resolve_links(db: sqlite3.Connection, file: Record, hrefs: Sequence[str]) -> dict[str, Cid]:

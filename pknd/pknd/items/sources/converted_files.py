@@ -1,16 +1,30 @@
 """Detection of files that are converted to Markdown pages on import."""
 
 import sqlite3
+from collections.abc import Collection, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, note_suffixes, suffix_of
 from pkn_protocol.pages.history import body_of
-from pknd.storage.store.records.items.links import linked_ids
+from pkn_system import presence
+from pknd.formats.capture.exports.conversion import make_import_key
+from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.media.pages.converter import MAX_FILE_BYTES
+from pknd.items.sources.files import digest_of_content
+from pknd.storage.store.records.items.links import linked_ids, linking_items
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.sources.canonical_paths import is_export_entry
-from pknd.storage.store.sources.source_files import Source, source_at, sources_of
+from pknd.storage.store.sources.canonical_paths import EXPORTS_ROOT, is_export_entry
+from pknd.storage.store.sources.source_files import (
+    Source,
+    has_sources_below,
+    source_at,
+    sources_of,
+    sources_with_content,
+)
 
+_ATTACHMENTS_ROOT = EXPORTS_ROOT / "converted"
 _CONVERTIBLE_SUFFIXES = frozenset(
     {*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html", "rst", "asciidoc"), ".txt", ".mediawiki", ".wiki"}
 )
@@ -32,6 +46,28 @@ def is_converted(db: sqlite3.Connection, path: Path) -> bool:
     version = get_record(db, source.record) or current_version(db, source.item)
     payload = None if version is None else body_of(version.record).payload
     return payload is not None and payload.type == "text/markdown"
+
+
+def source_path_of_attachment(document: Path, name: str) -> Path:
+    """Make up the path by which a converted document's picture or original is known the next time."""
+    return _ATTACHMENTS_ROOT / make_import_key(str(document.parent)) / name
+
+
+def find_renamed_pages(db: sqlite3.Connection, files: Collection[Path]) -> Iterator[Path]:
+    """Yield the new files that are the original of a page whose own file may have moved. Blocking."""
+    for path in filter(may_convert, files if has_sources_below(db, _ATTACHMENTS_ROOT) else ()):
+        if source_at(db, path) is None and any(
+            page.gone or page.path in files or presence.is_surely_gone(page.path)
+            for page in _list_pages_made_from(db, path)
+        ):
+            yield path
+
+
+def _list_pages_made_from(db: sqlite3.Connection, path: Path) -> Iterator[Source]:
+    with suppress(OSError), open_regular(path) as file:  # Its import reports an error.
+        for equal in sources_with_content(db, digest_of_content(file.read(MAX_FILE_BYTES))):
+            pages = (page for item in linking_items(db, equal.item) for page in sources_of(db, item))
+            yield from (page for page in pages if find_original(db, page) == equal)
 
 
 def find_original(db: sqlite3.Connection, page: Source) -> Source | None:

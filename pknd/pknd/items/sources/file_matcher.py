@@ -3,19 +3,14 @@
 import os
 import sqlite3
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache, cached_property
 from itertools import chain, islice
 from pathlib import Path
 
-from pkn_protocol.file_formats import suffix_of
 from pkn_system import presence
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
-from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.media.pages.converter import MAX_FILE_BYTES, name_ending
 from pknd.items.sources.carry_over import published_text
-from pknd.items.sources.converted_files import is_word_file
 from pknd.items.sources.files import common_tail_length, is_distinctive, may_have_moved
 from pknd.items.sources.similar_texts import ComparedText, is_edit, resemble, score_renaming
 from pknd.social.trust.audiences import widens_audience
@@ -63,21 +58,6 @@ def list_vanished_beside(db: sqlite3.Connection, files: Iterable[Path]) -> list[
             if present.isdisjoint(cloud_placeholder_names(name)) and presence.is_surely_gone(path):
                 vanished += filter(None, (source_at(db, path), *gone_from(db, path)))
     return vanished
-
-
-def find_renamed_pages(
-    db: sqlite3.Connection, blocks: BlockFiles, files: Iterable[Path], folders: Iterable[Path] = ()
-) -> Iterator[Path]:
-    """Yield the new documents that a page whose file has vanished links to as its original. Blocking."""
-    new = [file for file in files if is_word_file(file) and not source_at(db, file)]
-    known = (old for root in folders if new for old in (*sources_below(db, root), *gone_below(db, root)))
-    documents = (old for old in chain(known, list_vanished_beside(db, new)) if is_word_file(old.path))
-    vanished = {old for old in documents if old.gone or presence.is_surely_gone(old.path)}
-    texts = "".join(published_text(db, blocks, old) for old in vanished)
-    for path in new if texts else ():
-        with suppress(OSError), open_regular(path) as file:  # Its import reports an error.
-            if name_ending(file.read(MAX_FILE_BYTES), suffix_of(path.name)) in texts:
-                yield path
 
 
 class FileMatcher:
