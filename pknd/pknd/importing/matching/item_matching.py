@@ -109,9 +109,11 @@ def match_existing_items(
         is_copy = _is_newer_upload(scan, plans, sources)
     for audience, files in unknown_files.items() if is_upload else ():
         folders = {number: folder for number, (folder, _) in files.items() if number not in result.blocked}
+        texts = _select_texts(scan, folders)
+        if not is_copy and len(texts) < 2:
+            continue  # One text proves no renamed folder, and matching it reads all notes of its folder.
         items = UploadMatcher(db, blocks, people, scan, audience, folders).match(sources)
         # If most files have new paths, they may be meant as copies. The user is asked below.
-        texts = _select_texts(scan, folders)
         if is_copy or 2 * len(texts.intersection(items)) > max(2, len(texts)):
             result.moved |= _reassign_sources(db, scan, sources, folders, items)
     for number, source in sources.items():
