@@ -187,7 +187,10 @@ class Client(Caller):
         return self.call(HISTORY.of(item), HistoryOptions(page))
 
     def delete(self, item: str, *, erase: bool = False) -> Retracted:
-        """Delete an item or comment as `pkn retract` does. With `erase`, delete one's own for good."""
+        """Delete an item or comment as `pkn retract` does. With `erase`, delete one's own for good.
+
+        A comment, and a team's item that nobody else wrote on, are always deleted for good.
+        """
         return self.call(RETRACT.of(item), RetractOptions(archive=not erase))
 
     def restore(self, item: str, *, confirmed: bool = False, private: bool = False) -> Restored:
