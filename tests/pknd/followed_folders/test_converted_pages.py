@@ -196,7 +196,7 @@ async def test_a_copy_of_a_converted_document_stays_a_file(tmp_path: Path) -> No
         await imported(ann, folder, audience="trusted", pages=True)
         copy = write(tmp_path / "sent", {"b.docx": document("Offer")}) / "b.docx"
         await ann.daemon.items.service.publish(PublishRequest(path=str(copy)))
-        assert sorted(name for name, _ in (await files_of(ann)).values()) == ["a.docx", "b.docx"]
+        assert {name for name, _ in (await files_of(ann)).values()} == {"a.docx", "b.docx"}
         assert len(await kinds_of(ann)) == 3
 
 
