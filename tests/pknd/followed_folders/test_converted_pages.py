@@ -9,10 +9,12 @@ import pytest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid, cid_text
 from pknd.importing.job import ImportJob
 from pknd.importing.stages.match import MatchedFiles, match_files
 from pknd.importing.stages.read import ReadFiles
-from pknd.storage.store.records.lookup import ItemFilter, list_items
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import ItemFilter, list_items, stored_versions
 from tests.support.documents import docx, paragraph, related, xml
 from tests.support.folders import imported, items, note, write
 from tests.support.following import Garden, following
@@ -20,6 +22,7 @@ from tests.support.inside import Inside
 from tests.support.machines import befriend
 from tests.support.mails import mail
 from tests.support.settling import settle
+from tests.support.wiki import CIRCLE, wiki
 
 pytestmark = pytest.mark.slow
 
@@ -33,7 +36,7 @@ def document(title: str, more: str = "", **parts: str) -> bytes:
     return docx(note(title, more)[2:], {"docProps/core.xml": xml(f"<title>{title}</title>"), **parts})
 
 
-async def files_of(reader: Inside) -> dict[bytes, tuple[str | None, int]]:
+async def files_of(reader: Inside) -> dict[Cid, tuple[str | None, int]]:
     """Return the name and size of each file that somebody reads, by its item."""
     await settle()
     found = await reader.env.store.read(lambda db: list_items(db, ItemFilter(now=reader.now()), limit=50))
@@ -41,7 +44,7 @@ async def files_of(reader: Inside) -> dict[bytes, tuple[str | None, int]]:
     return {item: (body.name, body.payload.size) for item, body in bodies.items() if body.payload}
 
 
-async def kinds_of(reader: Inside) -> dict[bytes, str]:
+async def kinds_of(reader: Inside) -> dict[Cid, str]:
     await settle()
     found = await reader.env.store.read(lambda db: list_items(db, ItemFilter(now=reader.now()), limit=50))
     return {held.record.item_id: held.record.kind for held in found}
@@ -106,7 +109,7 @@ async def test_an_import_gives_each_original_to_its_page(tmp_path: Path) -> None
     offer, lease = document("Offer"), document("Lease", "It runs for ten years, and then ends by itself.")
     folder = write(tmp_path / "papers", {"a.docx": offer, "plan.md": "# Plan\n"})
 
-    async def import_again() -> dict[bytes, tuple[str | None, int]]:
+    async def import_again() -> dict[Cid, tuple[str | None, int]]:
         assert not (await imported(ann, folder, audience="trusted", pages=True, prune=True))["failed"]
         return await files_of(ben)
 
@@ -168,7 +171,7 @@ async def test_a_renamed_document_stays_a_page_without_the_option(tmp_path, audi
         renamed = moved.rename(moved.with_name("c.docx"))
         assert (await publish(PublishRequest(path=str(renamed)))).item == page[0]
         names = [name for name, _ in (await files_of(ben)).values()]
-        assert names == (["c.docx"] if audience == "trusted" else [])
+        assert "c.docx" in names if audience == "trusted" else not names
 
 
 @pytest.mark.parametrize("name", ["offer.docx", "offer.html"])
@@ -189,15 +192,29 @@ async def test_a_page_stays_one_when_its_file_or_folder_is_renamed(tmp_path, nam
         assert await kinds_of(ben) == before and len(before) == 2
 
 
-async def test_a_copy_of_a_converted_document_stays_a_file(tmp_path: Path) -> None:
+@pytest.mark.parametrize("entrance", ["import", "publish"])
+async def test_a_copy_of_a_converted_document_stays_a_file(tmp_path, entrance) -> None:
     ann = Inside("Ann", tmp_path)
     folder = write(tmp_path / "papers", {"a.docx": document("Offer")})
     async with ann.running():
         await imported(ann, folder, audience="trusted", pages=True)
-        copy = write(tmp_path / "sent", {"b.docx": document("Offer")}) / "b.docx"
-        await ann.daemon.items.service.publish(PublishRequest(path=str(copy)))
-        assert {name for name, _ in (await files_of(ann)).values()} == {"a.docx", "b.docx"}
-        assert len(await kinds_of(ann)) == 3
+        write(folder, {"sent/b.docx": document("Offer")})
+        if entrance == "import":
+            await imported(ann, folder, audience="trusted")
+        else:
+            await ann.daemon.items.service.publish(PublishRequest(path=str(folder / "sent/b.docx")))
+        before = await kinds_of(ann)
+        assert sorted(before.values()) == ["file", "file", "page"]
+        await imported(ann, folder.rename(tmp_path / "archive"), audience="trusted", prune=True)
+        assert await kinds_of(ann) == before
+
+
+async def share(writer: Inside, entrance: str, path: Path, audience: str) -> None:
+    if entrance == "import":
+        await imported(writer, path.parent, audience=audience, pages=True)
+    else:
+        request = PublishRequest(path=str(path), audience=audience, kind=Kind.PAGE)
+        await writer.daemon.items.service.publish(request)
 
 
 @pytest.mark.parametrize("first", ["import", "publish"])
@@ -205,23 +222,34 @@ async def test_a_copy_of_a_converted_document_stays_a_file(tmp_path: Path) -> No
 async def test_a_new_friend_gets_only_the_latest_original(tmp_path, first, second) -> None:
     ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
     path = write(tmp_path / "papers", {"a.docx": document("Offer", "We could go lower.")}) / "a.docx"
-
-    async def share(entrance: str) -> None:
-        if entrance == "import":
-            await imported(ann, path.parent, audience="trusted", pages=True)
-        else:
-            request = PublishRequest(path=str(path), audience="trusted", kind=Kind.PAGE)
-            await ann.daemon.items.service.publish(request)
-
     async with ann.running(), ben.running():
-        await share(first)
+        await share(ann, first, path, "trusted")
         path.write_bytes(edited := document("Offer"))
-        await share(second)
+        await share(ann, second, path, "trusted")
         await befriend(ann, ben)
         assert list((await files_of(ben)).values()) == [("a.docx", len(edited))]
-        again = await imported(ann, path.parent, audience="trusted")
-        assert again["imported"] == 0
+        assert (await imported(ann, path.parent, audience="trusted"))["imported"] == 0
         path.unlink()
         write(path.parent, {"plan.md": "# Plan\n"})  # An empty folder is never pruned.
         await imported(ann, path.parent, audience="trusted", prune=True)
         assert not await files_of(ben)
+
+
+@pytest.mark.parametrize("audience", ["trusted", CIRCLE])
+@pytest.mark.parametrize("entrance", ["import", "publish"])
+async def test_old_originals_go_with_the_old_versions_of_their_page(tmp_path, audience, entrance) -> None:
+    path = write(tmp_path / "papers", {"a.docx": document("Offer", "We could go lower.")}) / "a.docx"
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        await share(ann, entrance, path, audience)
+        await settle()
+        path.write_bytes(edited := document("Offer"))
+        await share(ann, entrance, path, audience)
+        [page] = (item for item, kind in (await kinds_of(ben)).items() if kind == "page")
+        await ann.daemon.items.service.old_versions.drop(cid_text(page))
+        [original] = await files_of(ben)
+        versions, state = await ben.env.store.read(
+            lambda db: (stored_versions(db, original), state_of(db, original))
+        )
+        payloads = (body_of(version.record).payload for version in versions)
+        assert [payload.size for payload in payloads if payload] == [len(edited)]
+        assert state.is_attached

@@ -80,7 +80,7 @@ async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Pa
         last = await titled(ben, "Rules")
         assert made.item == rules.item and any("hidden text" in one for one in made.warnings)
         assert re.search("(?s)both doors.*Finis", last.text or "") and len(last.linked) == 2
-        assert set(last.targets.values()) == set(rules.targets.values())
+        assert len(set(last.targets.values()) & set(rules.targets.values())) == 1
         assert (await ann.daemon.items.service.publish(wanted)).unchanged
 
 

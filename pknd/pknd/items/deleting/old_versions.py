@@ -10,7 +10,8 @@ from pkn_protocol.control.pages import Dropped, DropPlan
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import name_hashes_of
+from pkn_protocol.pages.rules import ATTACHED_FIELD, name_hashes_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import MAX_FORMER_NAMES
 from pkn_protocol.records.model import Comment, Record
@@ -23,6 +24,7 @@ from pknd.items.contents.removed_parts import converted_file_of
 from pknd.items.deleting.losses import deletable_versions
 from pknd.items.deleting.plans import DeletionOutcome, Erasure, prepare_rewrite
 from pknd.items.deleting.service import DeletionService
+from pknd.items.publishing.attachments import is_only_attached
 from pknd.items.publishing.preconditions import retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.references import check_exact_title, find_item, find_record, is_old_id
@@ -33,6 +35,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.links import linked_ids, linking_items
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import (
     StoredRecord,
@@ -41,6 +44,7 @@ from pknd.storage.store.records.lookup import (
 )
 
 _COPIES_REMAIN_WARNING = "saved copies and backups stay"
+_ATTACHMENT_WARNING = "the attachment {!r} loses its old versions too"
 
 
 def leaks_hidden_comments(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> bool:
@@ -95,6 +99,15 @@ class OldVersions:
             else []
         )
         attachment_warnings = [f"the attachment {file.title!r} {file.note}" for file in files]
+        for file in await store.read(partial(self._list_changed_attachments, page=plan.state)):
+            try:
+                await self.drop(cid_text(file.item))
+            except DomainError as error:
+                attachment_warnings.append(
+                    f"{file.text_merge.title!r} keeps its old versions: {error.message}"
+                )
+            else:
+                attachment_warnings.append(_ATTACHMENT_WARNING.format(file.text_merge.title))
         move_notices = await store.read(lambda db: earlier_notices(db, head.record.item_id))
         for notice in move_notices:
             versions_before_move, warnings = await self._delete_pre_move_versions(notice)
@@ -122,12 +135,28 @@ class OldVersions:
     async def preview_drop(self, ref: str) -> DropPlan:
         """Warn of what would be deleted along with the old versions.
 
-        That is the file of a converted text, and the notes that people sent as answers to a question. For a
-        note, also name its sent copies.
+        That is the file of a converted text, the old versions of attachments, and the notes that people sent
+        as answers to a question. For a note, also name its sent copies.
         """
-        return await self._env.store.read(
-            lambda db: DropPlan(self._warn_of_losses(db, self._plan_drop(db, ref)[0]))
-        )
+
+        def preview(db: sqlite3.Connection) -> DropPlan:
+            plan = self._plan_drop(db, ref)[0]
+            titles = (file.text_merge.title for file in self._list_changed_attachments(db, plan.state))
+            return DropPlan((*map(_ATTACHMENT_WARNING.format, titles), *self._warn_of_losses(db, plan)))
+
+        return await self._env.store.read(preview)
+
+    def _list_changed_attachments(self, db: sqlite3.Connection, page: ItemState) -> list[ItemState]:
+        """List the user's files that only this page shows, and whose old versions its old versions showed."""
+        me = self._publisher.people.me
+        linked = {cid for version in stored_versions(db, page.item) for cid in linked_ids(db, version.record)}
+        return [
+            file
+            for cid in sorted(linked)
+            if is_only_attached(db, file := state_of(db, cid)) and file.audience == page.audience
+            if linking_items(db, cid).keys() == {page.item}
+            if sum(version.record.author == me for version in stored_versions(db, cid)) > 1
+        ]
 
     def _warn_of_losses(self, db: sqlite3.Connection, plan: Erasure) -> tuple[str, ...]:
         warnings = tuple(warn_of_note_copies(db, self._publisher.people, plan.state.item, plan.dropped))
@@ -213,10 +242,11 @@ class OldVersions:
             *name_hashes_of(body),
             *split_former_names(body.formerly),
         }
+        loses_attached_mark = state.is_attached and ATTACHED_FIELD not in head.record.extra
         # Readers who do not see the author of the current version would be left without a text.
         if (
             leaks_hidden_comments(db, self._env.store.files, head)
-            or (old_versions and not head_keeps_former_names)
+            or (old_versions and (loses_attached_mark or not head_keeps_former_names))
             if is_own
             else old_versions
         ):

@@ -136,7 +136,7 @@ class AttachmentService:
         )
         warnings += current_consent().take_warnings(warnings)
         return Upload(
-            cid_text(signed_draft.record.item_id),
+            cid_text(signed_draft.record.id),
             _payload_size(signed_draft.record),
             publisher.defer(signed_draft, *preconditions),
             warnings,

@@ -52,7 +52,6 @@ from pknd.items.publishing.uploads import safe_file_name
 from pknd.items.publishing.version_drafts import UnsignedVersion
 from pknd.items.references import find_item, find_with_state
 from pknd.items.sources.converted_files import (
-    find_original,
     find_renamed_pages,
     is_converted,
     source_path_of_attachment,
@@ -76,7 +75,7 @@ from pknd.storage.store.records.items.other_writers import OtherWriters
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
 from pknd.storage.store.sources.canonical_paths import canonical_path
-from pknd.storage.store.sources.source_files import Source, audience_of_source, sources_of
+from pknd.storage.store.sources.source_files import Source, sources_of
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
@@ -303,10 +302,6 @@ class DocumentConverter:
         """
         uploads: dict[str, Upload] = {}
         notes = list(page.losses.warnings())
-
-        def continue_original(upload: UnsignedVersion) -> UnsignedVersion:
-            return self._env.store.read_blocking(lambda db: _continue_original(db, draft, upload))
-
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
             files = {name: Path(folder, name) for name in page.pictures}
             for name, path in (files | ({page.original: original} if page.original else {})).items():
@@ -322,7 +317,7 @@ class DocumentConverter:
                     uploads[quote(name)] = await self._attachment_service.prepare_upload(
                         request,
                         origin=ContentOrigin.PLANNED,
-                        amend=None if name in files else continue_original,
+                        amend=None if name in files else partial(_with_source, draft),
                     )
                 except DomainError as error:
                     if error.code != ErrorCode.TOO_LARGE:
@@ -347,25 +342,12 @@ def _draft_as_page(
     return draft.with_fields(source=stable_source_hash(db, state, file, parsed.name))
 
 
-def _continue_original(
-    db: sqlite3.Connection, page: UnsignedVersion, upload: UnsignedVersion
-) -> UnsignedVersion:
-    """Let a page's new original replace the earlier one, whose words the user may have removed."""
+def _with_source(page: UnsignedVersion, original: UnsignedVersion) -> UnsignedVersion:
+    """Give a page's original the source that an import gives it, by which its renamed file is recognised."""
     if page.source is None:
-        return upload
-    document = page.source.path
-    source = snapshot_file(
-        source_path_of_attachment(document, document.name), replace(upload.parsed, is_temporary=True)
-    )
-    for page_source in sources_of(db, page.item) if page.item else ():
-        if (old := find_original(db, page_source)) and (base := current_version(db, old.item)):
-            state = state_of(db, old.item)
-            if audience_of_source(db, old) == upload.audience and not (state.is_trashed or state.ended):
-                draft = draft_next_version(
-                    state, base.record, upload.parsed, find_replaced_ids(db, state.heads)
-                )
-                return replace(draft, origin=upload.origin, source=source, moved_from=old.path)
-    return replace(upload, source=source)
+        return original
+    path = source_path_of_attachment(page.source.path, page.source.path.name)
+    return replace(original, source=snapshot_file(path, replace(original.parsed, is_temporary=True)))
 
 
 def _resolve_links(db: sqlite3.Connection, file: Record, hrefs: Sequence[str]) -> dict[str, Cid]:

@@ -1,5 +1,6 @@
 """Detection of files that are converted to Markdown pages on import."""
 
+import filecmp
 import sqlite3
 from collections.abc import Collection, Iterator
 from contextlib import suppress
@@ -54,20 +55,28 @@ def source_path_of_attachment(document: Path, name: str) -> Path:
 
 
 def find_renamed_pages(db: sqlite3.Connection, files: Collection[Path]) -> Iterator[Path]:
-    """Yield the new files that are the original of a page whose own file may have moved. Blocking."""
+    """Yield the new files that are the original of a page whose own path has lost that content. Blocking."""
+
+    def has_left(page: Source, path: Path) -> bool:
+        if page.gone or presence.is_surely_gone(page.path):
+            return True
+        return page.path in files and not filecmp.cmp(page.path, path, shallow=False)
+
     for path in filter(may_convert, files if has_sources_below(db, _ATTACHMENTS_ROOT) else ()):
-        if source_at(db, path) is None and any(
-            page.gone or page.path in files or presence.is_surely_gone(page.path)
-            for page in _list_pages_made_from(db, path)
-        ):
-            yield path
+        with suppress(OSError):  # Its import reports an error.
+            if not source_at(db, path) and any(has_left(page, path) for page in _pages_made_from(db, path)):
+                yield path
 
 
-def _list_pages_made_from(db: sqlite3.Connection, path: Path) -> Iterator[Source]:
-    with suppress(OSError), open_regular(path) as file:  # Its import reports an error.
-        for equal in sources_with_content(db, digest_of_content(file.read(MAX_FILE_BYTES))):
-            pages = (page for item in linking_items(db, equal.item) for page in sources_of(db, item))
-            yield from (page for page in pages if find_original(db, page) == equal)
+def _pages_made_from(db: sqlite3.Connection, path: Path) -> Iterator[Source]:
+    with open_regular(path) as file:
+        content = digest_of_content(file.read(MAX_FILE_BYTES))
+    equals = sources_with_content(db, content)
+    if any(equal.path.name == path.name and not is_export_entry(equal.path) for equal in equals):
+        return  # It is a copy that has stayed a file.
+    for equal in equals:
+        pages = (page for item in linking_items(db, equal.item) for page in sources_of(db, item))
+        yield from (page for page in pages if find_original(db, page) == equal)
 
 
 def find_original(db: sqlite3.Connection, page: Source) -> Source | None:
