@@ -22,7 +22,7 @@ from tests.support.inside import Inside
 from tests.support.machines import befriend
 from tests.support.mails import mail
 from tests.support.settling import settle
-from tests.support.wiki import CIRCLE, wiki
+from tests.support.wiki import CIRCLE, change, wiki
 
 pytestmark = pytest.mark.slow
 
@@ -253,3 +253,19 @@ async def test_old_originals_go_with_the_old_versions_of_their_page(tmp_path, au
         payloads = (body_of(version.record).payload for version in versions)
         assert [payload.size for payload in payloads if payload] == [len(edited)]
         assert state.is_attached
+        path.write_bytes(edited := document("Offer", "Or June."))
+        await share(ann, entrance, path, audience)
+        assert ("a.docx", len(edited)) in (await files_of(ben)).values()
+
+
+async def test_deleting_old_versions_names_the_files_that_lack_an_edit(tmp_path: Path) -> None:
+    path = write(tmp_path / "papers", {"a.docx": document("Offer", "We could go lower.")}) / "a.docx"
+    async with wiki(tmp_path, "Ann") as (ann,):
+        await share(ann, "import", path, CIRCLE)
+        [page] = (cid_text(item) for item, kind in (await kinds_of(ann)).items() if kind == "page")
+        old_versions = ann.daemon.items.service.old_versions
+        assert not (await old_versions.preview_drop(page)).warnings
+        await change(ann, page, "We could go lower.", "")
+        for outcome in (await old_versions.preview_drop(page), await old_versions.drop(page)):
+            said = "\n".join(outcome.warnings)
+            assert "a.docx lacks the edits" in said and "'a.docx' keeps its whole text" in said

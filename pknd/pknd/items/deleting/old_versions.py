@@ -2,7 +2,9 @@
 
 import sqlite3
 from collections import defaultdict
+from collections.abc import Iterator
 from functools import partial
+from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
@@ -17,8 +19,10 @@ from pkn_protocol.records.limits import MAX_FORMER_NAMES
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.targets import split_former_names
 from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.comments import SYNTAXES_WITH_COMMENTS, comment_spans
+from pknd.formats.media.pages.converter import page_name
 from pknd.items.contents.hidden_comments import syntax_of
 from pknd.items.contents.removed_parts import converted_file_of
 from pknd.items.deleting.losses import deletable_versions
@@ -29,6 +33,7 @@ from pknd.items.publishing.preconditions import retry_on_conflict
 from pknd.items.publishing.publisher import Publisher
 from pknd.items.references import check_exact_title, find_item, find_record, is_old_id
 from pknd.items.remarks.note_warnings import warn_of_note_copies
+from pknd.items.sources.converted_files import may_convert
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.peer_releases import warn_unheard_deletion
 from pknd.storage.environment import Environment
@@ -36,12 +41,14 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.links import linked_ids, linking_items
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import (
     StoredRecord,
     earlier_notices,
     stored_versions,
 )
+from pknd.storage.store.sources.canonical_paths import is_export_entry
+from pknd.storage.store.sources.source_files import is_published_from_file, sources_of
 
 _COPIES_REMAIN_WARNING = "saved copies and backups stay"
 _ATTACHMENT_WARNING = "the attachment {!r} loses its old versions too"
@@ -53,6 +60,22 @@ def leaks_hidden_comments(db: sqlite3.Connection, files: BlockFiles, version: St
         return False
     text = read_text(db, files, version.record, max_bytes=MAX_ANALYSED_BYTES)
     return bool(comment_spans(text or "", syntax))
+
+
+def _warn_of_source_files(db: sqlite3.Connection, plan: Erasure) -> Iterator[str]:
+    """Name the copies of an item's file that lack the edits which were made in pkn since."""
+    head = current_version(db, plan.state.item)
+    if head is None or not plan.dropped or is_published_from_file(db, plan.state.item, head.record.id):
+        return
+    dropped = {version.id for version in plan.dropped}
+    for source in sources_of(db, plan.state.item):
+        if source.record in dropped and not (source.gone or is_export_entry(source.path)):
+            yield f"{format_path(source.path)} lacks the edits made in pkn, so its changes will not merge"
+    for cid in linked_ids(db, head.record):
+        if state_of(db, cid).is_attached and (file := current_version(db, cid)):
+            name = Path(body_of(file.record).name or "")
+            if may_convert(name) and page_name(name) == body_of(head.record).name:
+                yield f"the attached original {name.name!r} keeps its whole text, until you erase it"
 
 
 class OldVersions:
@@ -160,6 +183,7 @@ class OldVersions:
 
     def _warn_of_losses(self, db: sqlite3.Connection, plan: Erasure) -> tuple[str, ...]:
         warnings = tuple(warn_of_note_copies(db, self._publisher.people, plan.state.item, plan.dropped))
+        warnings += tuple(_warn_of_source_files(db, plan))
         if file := converted_file_of(db, plan.state.item, among={version.id for version in plan.dropped}):
             return (*warnings, f"your copy of the original file {file.name!r} goes with the old versions")
         return warnings

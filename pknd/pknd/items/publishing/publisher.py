@@ -263,10 +263,10 @@ class Publisher:
         return replace(draft, other_writers=writers | (draft.other_writers or OtherWriters()))
 
     def _with_attached_mark(self, draft: UnsignedVersion) -> UnsignedVersion:
-        """Repeat in a file's later version that it is attached, since the first becomes past. Blocking."""
+        """Repeat in a file's later version that it is attached, since readers may lack the first. Blocking."""
         item = draft.item
         is_shared_file = draft.parsed.kind is Kind.FILE and draft.audience != PRIVATE
-        if item is None or not is_shared_file or name_in(draft.audience) or draft.is_move_notice:
+        if item is None or not is_shared_file or draft.is_move_notice:
             return draft
         is_attached = self._env.store.read_blocking(lambda db: state_of(db, item).is_attached)
         return replace(draft, is_attached=True) if is_attached else draft
