@@ -263,7 +263,7 @@ class Publisher:
         return replace(draft, other_writers=writers | (draft.other_writers or OtherWriters()))
 
     def _with_attached_mark(self, draft: UnsignedVersion) -> UnsignedVersion:
-        """Repeat in a file's later version that it is attached, since readers may lack the first. Blocking."""
+        """Repeat in a file's later version that it is attached, since the first may be gone. Blocking."""
         item = draft.item
         is_shared_file = draft.parsed.kind is Kind.FILE and draft.audience != PRIVATE
         if item is None or not is_shared_file or draft.is_move_notice:
