@@ -176,7 +176,7 @@ async def test_a_file_keeps_its_item_and_readers(tmp_path, enter):
                     # Git and editors write a new file, which has another identity on disk.
                     path.unlink()
                     path = folder / f"once {title}.md"
-                path.write_text(with_title(title, change.text(title)), encoding="utf-8")
+                write(folder, {path.name: with_title(title, change.text(title))})
                 expected[ids[title]] = (*expected[ids[title]][:-1], change.text(title).strip())
             await enter(ann, folder, None)
             if enter is follow:
