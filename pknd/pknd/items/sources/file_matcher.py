@@ -252,7 +252,8 @@ class FileMatcher:
                 self._bind(path, source, is_proven=source.path == path)
 
     def _score(self, source: Source, path: Path) -> float:
-        is_upload = not source.path.is_absolute()
+        # The made-up path of a zip's entry has no drive, so on Windows it is not absolute either.
+        is_upload = not source.path.anchor
         if (is_upload and source.path.name != path.name) or are_distinct_entries(source.path, path):
             return 0
         if source.path != path and not self._may_return(source, path):
