@@ -94,14 +94,16 @@ async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progre
         lambda db: [path for path in converted.convertible_files(paths) if scan.may_convert(db, path)]
     )
     chosen = await job.read_store(lambda db: choose_documents(db, job, paths))
-    renamed = await job.read_store(lambda db: {*find_renamed_pages(db, {*convertible_paths})})
+    page_paths = {*convertible_paths}
+    if not job.request.pages:
+        page_paths = await job.read_store(lambda db: {*find_renamed_pages(db, {*convertible_paths})})
     conversion_steps = conversions.convert(
         job.env,
         job.publisher.media,
         job.cache.texts,
         convertible_paths,
         converted.omissions,
-        wants_page=lambda path: chosen.get(path, bool(job.request.pages) or path in renamed),
+        wants_page=lambda path: chosen.get(path, path in page_paths),
     )
     async with aclosing(conversion_steps):
         async for progress in conversion_steps:
