@@ -94,8 +94,8 @@ class Dropped:
 class DropPlan:
     """A preview of deleting an item's old versions.
 
-    For a question, `warnings` name the notes that would be deleted too. These are notes that came with
-    answers, and copies of them that the asker kept.
+    `warnings` name what would be deleted too: attachments or their old versions, and for a question the
+    notes that came with answers, and the copies of them that the asker kept.
     """
 
     warnings: tuple[str, ...] = ()
@@ -122,7 +122,5 @@ CUT = Route(
 )
 CHANGES = Route("GET /v1/items/{item}/changes", Comparison, Changes, "Compare two versions", slow=True)
 DROP_HISTORY = Route("DELETE /v1/items/{item}/history", NOTHING, Dropped, "Delete old versions", slow=True)
-PLAN_DROP = Route(
-    "GET /v1/items/{item}/history/plan", NOTHING, DropPlan, "Name the notes that go with old versions"
-)
+PLAN_DROP = Route("GET /v1/items/{item}/history/plan", NOTHING, DropPlan, "Name what goes with old versions")
 """The route that previews the deletion of an item's old versions."""

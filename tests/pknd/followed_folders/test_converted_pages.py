@@ -6,9 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.sign_offs import AskRequest, ProofRequest, SignRequest
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.importing.job import ImportJob
 from pknd.importing.stages.match import MatchedFiles, match_files
@@ -42,6 +45,12 @@ async def files_of(reader: Inside) -> dict[Cid, tuple[str | None, int]]:
     found = await reader.env.store.read(lambda db: list_items(db, ItemFilter(now=reader.now()), limit=50))
     bodies = {held.record.item_id: body_of(held.record) for held in found if held.record.kind == "file"}
     return {item: (body.name, body.payload.size) for item, body in bodies.items() if body.payload}
+
+
+def stored_file_names(db) -> list[str | None]:
+    """List the name of every stored version of a file, also of old ones."""
+    blocks = db.execute("SELECT block FROM record WHERE kind = 'file'")
+    return [body_of(decode_record(block)).name for (block,) in blocks]
 
 
 async def kinds_of(reader: Inside) -> dict[Cid, str]:
@@ -245,7 +254,10 @@ async def test_old_originals_go_with_the_old_versions_of_their_page(tmp_path, au
         path.write_bytes(edited := document("Offer"))
         await share(ann, entrance, path, audience)
         [page] = (item for item, kind in (await kinds_of(ben)).items() if kind == "page")
-        await ann.daemon.items.service.old_versions.drop(cid_text(page))
+        old_versions = ann.daemon.items.service.old_versions
+        [announced] = (await old_versions.preview_drop(cid_text(page))).warnings
+        assert "the attachment 'Offer'" in announced
+        assert announced in (await old_versions.drop(cid_text(page))).warnings
         [original] = await files_of(ben)
         versions, state = await ben.env.store.read(
             lambda db: (stored_versions(db, original), state_of(db, original))
@@ -258,12 +270,81 @@ async def test_old_originals_go_with_the_old_versions_of_their_page(tmp_path, au
         assert ("a.docx", len(edited)) in (await files_of(ben)).values()
 
 
+@pytest.mark.parametrize("entrance", ["import", "publish"])
+async def test_earlier_readers_lose_old_originals_with_the_old_versions(tmp_path, entrance) -> None:
+    path = write(tmp_path / "papers", {"a.docx": document("Offer", "We could go lower.")}) / "a.docx"
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        await share(ann, entrance, path, "trusted")
+        [first] = await files_of(ben)
+        path.write_bytes(document("Offer"))
+        await share(ann, entrance, path, "trusted")
+        [page] = (cid_text(item) for item, kind in (await kinds_of(ben)).items() if kind == "page")
+        await ann.daemon.items.audience_changer.change(page, ReadersRequest(CIRCLE, confirmed=True))
+        [page] = (cid_text(item) for item, kind in (await kinds_of(ben)).items() if kind == "page")
+        old_versions = ann.daemon.items.service.old_versions
+        announced = set((await old_versions.preview_drop(page)).warnings)
+        assert announced and announced <= set((await old_versions.drop(page)).warnings)
+        assert len(await files_of(ben)) == 1
+        versions = await ben.env.store.read(lambda db: stored_versions(db, first))
+        assert not [version for version in versions if version.record.kind == "file"]
+
+
+@pytest.mark.parametrize("is_shown_elsewhere", [False, True])
+async def test_a_picture_that_moved_goes_with_the_versions_that_showed_it(
+    tmp_path, is_shown_elsewhere
+) -> None:
+    pictures = {
+        f"{name}.svg": f'<svg xmlns="http://www.w3.org/2000/svg"><text>{name}</text></svg>' for name in "ab"
+    }
+    notes = {"plan.md": "# Plan\n\n![a](a.svg)\n\n![b](b.svg)\n"}
+    if is_shown_elsewhere:
+        notes["other.md"] = "# Other\n\n![a](a.svg)\n"
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        await imported(ann, write(tmp_path / "notes", notes | pictures), audience="trusted")
+        await settle()
+        await ann.daemon.items.audience_changer.change("Plan", ReadersRequest(CIRCLE, confirmed=True))
+        await change(ann, "Plan", "![a](a.svg)", "")
+        old_versions = ann.daemon.items.service.old_versions
+        announced = (await old_versions.preview_drop("Plan")).warnings
+        said = (await old_versions.drop("Plan")).warnings
+        for warnings in (announced, said):
+            assert sum("the attachment" in warning for warning in warnings) == (not is_shown_elsewhere)
+        await settle()
+        names = await ben.env.store.read(stored_file_names)
+        assert set(names) == ({"a.svg", "b.svg"} if is_shown_elsewhere else {"b.svg"})
+        assert names.count("b.svg") == 1
+
+
+@pytest.mark.parametrize("entrance", ["import", "publish"])
+@pytest.mark.parametrize("by_admin", [True, False])
+async def test_a_signed_original_outlasts_the_old_versions_of_its_page(tmp_path, by_admin, entrance) -> None:
+    path = write(tmp_path / "papers", {"a.docx": document("Offer", "We could go lower.")}) / "a.docx"
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        writer, signer = (ann, ben) if by_admin else (ben, ann)
+        await share(writer, entrance, path, CIRCLE)
+        ids = {kind: cid_text(item) for item, kind in (await kinds_of(signer)).items()}
+        await ann.daemon.items.sign_offs.ask_to_read(ids["file"], AskRequest())
+        await settle()
+        await signer.daemon.items.sign_offs.sign(ids["file"], SignRequest((ids["file"],)))
+        await settle()
+        path.write_bytes(document("Offer"))
+        await share(writer, entrance, path, CIRCLE)
+        old_versions = writer.daemon.items.service.old_versions
+        [announced] = (await old_versions.preview_drop(ids["page"])).warnings
+        assert "is signed" in announced
+        assert announced in (await old_versions.drop(ids["page"])).warnings
+        await settle()
+        proof = await ann.daemon.items.sign_offs.export_proof(f"{ids['file']}@1", ProofRequest())
+        assert proof.signatures == 1
+
+
 async def test_deleting_old_versions_names_the_files_that_lack_an_edit(tmp_path: Path) -> None:
     path = write(tmp_path / "papers", {"a.docx": document("Offer", "We could go lower.")}) / "a.docx"
     async with wiki(tmp_path, "Ann") as (ann,):
         await share(ann, "import", path, CIRCLE)
         [page] = (cid_text(item) for item, kind in (await kinds_of(ann)).items() if kind == "page")
         old_versions = ann.daemon.items.service.old_versions
+        await ann.daemon.items.service.edit(page, EditRequest(tags=("offers",)))
         assert not (await old_versions.preview_drop(page)).warnings
         await change(ann, page, "We could go lower.", "")
         for outcome in (await old_versions.preview_drop(page), await old_versions.drop(page)):

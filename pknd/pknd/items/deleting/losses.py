@@ -76,7 +76,12 @@ def all_remarks(db: sqlite3.Connection, item: Cid) -> list[Record]:
 
 def protected_versions(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> set[Cid]:
     """Find the versions that the user may not delete or move, because they have another person's sign-off."""
-    if state.circle not in view.circles or is_admin(state, view):
+    return set() if is_admin(state, view) else signed_versions(db, state, view)
+
+
+def signed_versions(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> set[Cid]:
+    """Find the versions of a team's item that have another person's sign-off."""
+    if state.circle not in view.circles:
         return set()
     foreign_sign_offs = (
         sign_off for sign_off in sign_offs_on(db, state.item) if sign_off.record.author != view.me

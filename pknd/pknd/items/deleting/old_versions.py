@@ -2,7 +2,8 @@
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
@@ -11,10 +12,11 @@ from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.pages import Dropped, DropPlan
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.pages.history import body_of
+from pkn_protocol.control.work import AttachmentOutcome
+from pkn_protocol.pages.history import body_of, has_same_content
 from pkn_protocol.pages.rules import ATTACHED_FIELD, name_hashes_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import MAX_FORMER_NAMES
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.targets import split_former_names
@@ -25,7 +27,7 @@ from pknd.formats.capture.syntax.comments import SYNTAXES_WITH_COMMENTS, comment
 from pknd.formats.media.pages.converter import page_name
 from pknd.items.contents.hidden_comments import syntax_of
 from pknd.items.contents.removed_parts import converted_file_of
-from pknd.items.deleting.losses import deletable_versions
+from pknd.items.deleting.losses import deletable_versions, signed_versions
 from pknd.items.deleting.plans import DeletionOutcome, Erasure, prepare_rewrite
 from pknd.items.deleting.service import DeletionService
 from pknd.items.publishing.attachments import is_only_attached
@@ -40,6 +42,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.links import linked_ids, linking_items
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import (
@@ -51,7 +54,29 @@ from pknd.storage.store.sources.canonical_paths import is_export_entry
 from pknd.storage.store.sources.source_files import is_published_from_file, sources_of
 
 _COPIES_REMAIN_WARNING = "saved copies and backups stay"
-_ATTACHMENT_WARNING = "the attachment {!r} loses its old versions too"
+
+
+@dataclass(frozen=True, slots=True)
+class _OldAttachment:
+    """A file of which the user has old versions."""
+
+    item: Cid
+    title: str
+    is_signed: bool
+    """Whether somebody else signed an old version. These go only if the user names the file itself."""
+    has_changed: bool
+    """False if its old versions are merely the copies that earlier readers got."""
+
+    @property
+    def warnings(self) -> dict[str, str]:
+        if not (self.is_signed or self.has_changed):
+            return {}
+        fate = "keeps its old versions, as one is signed" if self.is_signed else "loses its old versions too"
+        return {cid_text(self.item): f"the attachment {self.title!r} {fate}"}
+
+
+def _describe_unused(files: Iterable[AttachmentOutcome]) -> dict[str, str]:
+    return {file.id: f"the attachment {file.title!r} {file.note}" for file in files}
 
 
 def leaks_hidden_comments(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> bool:
@@ -65,7 +90,13 @@ def leaks_hidden_comments(db: sqlite3.Connection, files: BlockFiles, version: St
 def _warn_of_source_files(db: sqlite3.Connection, plan: Erasure) -> Iterator[str]:
     """Name the copies of an item's file that lack the edits which were made in pkn since."""
     head = current_version(db, plan.state.item)
-    if head is None or not plan.dropped or is_published_from_file(db, plan.state.item, head.record.id):
+    if head is None or not plan.dropped:
+        return
+    if any(
+        has_same_content(body_of(version), body_of(head.record))
+        and is_published_from_file(db, plan.state.item, version.id)
+        for version in (head.record, *plan.dropped)
+    ):
         return
     dropped = {version.id for version in plan.dropped}
     for source in sources_of(db, plan.state.item):
@@ -101,7 +132,9 @@ class OldVersions:
         if await store.read(partial(is_old_id, ref=ref)):
             # There is no undo, so an old id means the old item.
             notice = await store.read(partial(find_record, ref=ref, follow=False))
-            old_versions, signature_warnings = await self._delete_pre_move_versions(notice)
+            plan = await store.read(partial(self._plan_pre_move_drop, notice=notice))
+            old_versions = plan.dropped
+            attachment_warnings = await self._erase(plan)
             await store.erase_traces()
             is_shared = bool(old_versions) and notice.record.audience != PRIVATE
             quote_warnings = await store.read(partial(self._warn_of_quotes, items=[notice]))
@@ -109,33 +142,29 @@ class OldVersions:
             return Dropped(
                 cid_text(notice.record.item_id),
                 len(old_versions),
-                (*copy_warnings, *signature_warnings, *await self._warn_unheard(old_versions)),
+                (
+                    *copy_warnings,
+                    *plan.warnings,
+                    *attachment_warnings.values(),
+                    *await self._warn_unheard(old_versions),
+                ),
             )
         plan, head, foreign_versions = await store.read(partial(self._plan_drop, ref=ref))
         item = cid_text(plan.state.item)
         old_versions = plan.dropped
         signature_warnings = plan.warnings
         loss_warnings = await store.read(partial(self._warn_of_losses, plan=plan))
-        files = (
-            (await self._deletion_service.erase(plan))[1]
-            if old_versions or plan.draft_survivor is not None
-            else []
-        )
-        attachment_warnings = [f"the attachment {file.title!r} {file.note}" for file in files]
-        for file in await store.read(partial(self._list_changed_attachments, page=plan.state)):
-            try:
-                await self.drop(cid_text(file.item))
-            except DomainError as error:
-                attachment_warnings.append(
-                    f"{file.text_merge.title!r} keeps its old versions: {error.message}"
-                )
-            else:
-                attachment_warnings.append(_ATTACHMENT_WARNING.format(file.text_merge.title))
+        attachment_warnings = {}
         move_notices = await store.read(lambda db: earlier_notices(db, head.record.item_id))
         for notice in move_notices:
-            versions_before_move, warnings = await self._delete_pre_move_versions(notice)
-            old_versions = old_versions + versions_before_move
-            signature_warnings = signature_warnings + warnings
+            earlier_plan = await store.read(partial(self._plan_pre_move_drop, notice=notice))
+            attachment_warnings |= await self._erase(earlier_plan)
+            old_versions += earlier_plan.dropped
+            signature_warnings += earlier_plan.warnings
+        for file in await store.read(lambda db: list(self._find_old_attachments(db, plan.state))):
+            attachment_warnings |= await self._drop_attachment(file)
+        # This comes last, since an attachment is found by the versions that show it.
+        attachment_warnings |= await self._erase(plan)
         await store.erase_traces()
         notes = [_COPIES_REMAIN_WARNING] if old_versions and head.record.audience != PRIVATE else []
         if names := sorted(
@@ -147,8 +176,24 @@ class OldVersions:
         return Dropped(
             item,
             len(old_versions),
-            (*dict.fromkeys(signature_warnings), *notes, *attachment_warnings, *loss_warnings),
+            (*dict.fromkeys(signature_warnings), *notes, *attachment_warnings.values(), *loss_warnings),
         )
+
+    async def _drop_attachment(self, file: _OldAttachment) -> dict[str, str]:
+        item = cid_text(file.item)
+        try:
+            if not file.is_signed:
+                await self.drop(item)
+        except DomainError as error:
+            return {item: f"{file.title!r} keeps its old versions: {error.message}"}
+        return file.warnings
+
+    async def _erase(self, plan: Erasure) -> dict[str, str]:
+        """Carry out a plan. Say, by their ids, what becomes of the attachments that it leaves unused."""
+        if not plan.dropped and plan.draft_survivor is None:
+            return {}
+        _, files = await self._deletion_service.erase(plan)
+        return _describe_unused(files)
 
     async def _warn_unheard(self, versions: tuple[Record, ...]) -> tuple[str, ...]:
         view = self._publisher.people
@@ -158,28 +203,51 @@ class OldVersions:
     async def preview_drop(self, ref: str) -> DropPlan:
         """Warn of what would be deleted along with the old versions.
 
-        That is the file of a converted text, the old versions of attachments, and the notes that people sent
-        as answers to a question. For a note, also name its sent copies.
+        That is the file of a converted text, attachments or their old versions, and the notes that people
+        sent as answers to a question. For a note, also name its sent copies.
         """
 
         def preview(db: sqlite3.Connection) -> DropPlan:
+            if is_old_id(db, ref):
+                plan = self._plan_pre_move_drop(db, find_record(db, ref, follow=False))
+                return DropPlan(tuple(self._warn_of_unused(db, [plan]).values()))
             plan = self._plan_drop(db, ref)[0]
-            titles = (file.text_merge.title for file in self._list_changed_attachments(db, plan.state))
-            return DropPlan((*map(_ATTACHMENT_WARNING.format, titles), *self._warn_of_losses(db, plan)))
+            notices = earlier_notices(db, plan.state.item)
+            plans = [*(self._plan_pre_move_drop(db, notice) for notice in notices), plan]
+            by_file = {}
+            for file in self._find_old_attachments(db, plan.state):
+                by_file |= file.warnings
+            by_file |= self._warn_of_unused(db, plans)
+            return DropPlan((*by_file.values(), *self._warn_of_losses(db, plan)))
 
         return await self._env.store.read(preview)
 
-    def _list_changed_attachments(self, db: sqlite3.Connection, page: ItemState) -> list[ItemState]:
-        """List the user's files that only this page shows, and whose old versions its old versions showed."""
-        me = self._publisher.people.me
+    def _warn_of_unused(self, db: sqlite3.Connection, plans: list[Erasure]) -> dict[str, str]:
+        """Say, by their ids, what would become of the attachments that only the plans' versions show."""
+        lost = [version for plan in plans for version in plan.lost_records]
+        files = self._deletion_service.planner.plan_unused_attachments(db, lost, erases_others=False)
+        return _describe_unused(file for file, _ in files)
+
+    def _find_old_attachments(self, db: sqlite3.Connection, page: ItemState) -> Iterator[_OldAttachment]:
+        """Find the user's files that only this page shows, and whose old versions its old versions showed."""
+        view = self._publisher.people
         linked = {cid for version in stored_versions(db, page.item) for cid in linked_ids(db, version.record)}
-        return [
-            file
-            for cid in sorted(linked)
-            if is_only_attached(db, file := state_of(db, cid)) and file.audience == page.audience
-            if linking_items(db, cid).keys() == {page.item}
-            if sum(version.record.author == me for version in stored_versions(db, cid)) > 1
-        ]
+        for cid in sorted(linked):
+            file = state_of(db, cid)
+            if not is_only_attached(db, file) or file.audience != page.audience:
+                continue
+            # After a change of readers, the earlier readers have the old versions under an old id.
+            notices = [notice.record for notice in earlier_notices(db, cid)]
+            ids = (cid, *(notice.item_id for notice in notices))
+            versions = (version.record for item in ids for version in stored_versions(db, item))
+            own = {version.id for version in versions if version.author == view.me and version not in notices}
+            shown_by = {current_item_id(db, other) for item in ids for other in linking_items(db, item)}
+            if len(own) > 1 and shown_by - {cid} == {page.item}:  # A notice links to the new id.
+                signed = {
+                    version for item in ids for version in signed_versions(db, state_of(db, item), view)
+                }
+                is_signed = not signed.isdisjoint(own.difference(file.heads))
+                yield _OldAttachment(cid, file.text_merge.title, is_signed, has_changed=len(own) > len(ids))
 
     def _warn_of_losses(self, db: sqlite3.Connection, plan: Erasure) -> tuple[str, ...]:
         warnings = tuple(warn_of_note_copies(db, self._publisher.people, plan.state.item, plan.dropped))
@@ -205,32 +273,22 @@ class OldVersions:
             for template, authors in authors_by_template.items()
         ]
 
-    async def _delete_pre_move_versions(
-        self, notice: StoredRecord
-    ) -> tuple[tuple[Record, ...], tuple[str, ...]]:
-        """Delete the user's versions that remain under an item's old id after an audience change.
+    def _plan_pre_move_drop(self, db: sqlite3.Connection, notice: StoredRecord) -> Erasure:
+        """Plan to delete the user's versions that remain under an item's old id after an audience change.
 
-        `notice` is the "This has moved" version that points to the new id. The notice is kept. Return the
-        deleted versions, and warnings about signatures.
+        `notice` is the "This has moved" version that points to the new id. The notice is kept.
         """
-        item = notice.record.item_id
-        me = self._env.keys.author
-        all_versions, state = await self._env.store.read(
-            lambda db: (stored_versions(db, item), state_of(db, item))
-        )
+        view = self._publisher.people
+        state = state_of(db, notice.record.item_id)
         own_versions = [
             version.record
-            for version in reversed(all_versions)
-            if version.record.author == me and version != notice
+            for version in reversed(stored_versions(db, notice.record.item_id))
+            if version.record.author == view.me and version != notice
         ]
-        versions_to_delete, warnings = await self._env.store.read(
-            lambda db: deletable_versions(db, state, self._publisher.people, own_versions)
+        versions, warnings = deletable_versions(db, state, view, own_versions)
+        return Erasure(
+            state, DeletionOutcome.TAKEN_BACK, versions, survivor_id=notice.record.id, warnings=warnings
         )
-        if versions_to_delete:
-            await self._deletion_service.eraser.write(
-                Erasure(state, DeletionOutcome.TAKEN_BACK, versions_to_delete, survivor_id=notice.record.id)
-            )
-        return versions_to_delete, warnings
 
     def _plan_drop(
         self, db: sqlite3.Connection, ref: str

@@ -25,6 +25,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.items.deleting.annexes import annexes_of
 from pknd.items.deleting.erasing import Deletion
+from pknd.items.deleting.losses import signed_versions
 from pknd.items.deleting.plans import (
     Erasure,
     has_other_authors,
@@ -255,13 +256,16 @@ class DeletionPlanner:
                 return make_outcome(
                     "kept", "stays, because it may have been published by itself; no version shows it"
                 ), None
+            erases_as_admin = erases_others and is_admin(state, view)
+            if not erases_as_admin and signed_versions(db, state, view):
+                return make_outcome("kept", "stays, because it is signed; an admin can erase it"), None
             preconditions = (same_heads(state), no_new_links(db, state.item))
             if is_own(state, view.me) and not has_other_authors(db, view, state):
                 return deleted_outcome, replace(
                     self._retractor.draft_retraction(db, state.item, state.audience),
                     preconditions=preconditions,
                 )
-            if erases_others and is_admin(state, view):
+            if erases_as_admin:
                 plan = plan_item_erasure(db, state)
                 return deleted_outcome, replace(plan, preconditions=(*plan.preconditions, *preconditions))
             return make_outcome(

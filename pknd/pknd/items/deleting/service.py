@@ -55,7 +55,7 @@ class DeletionService:
         self._publisher = publisher
         self.eraser = eraser
         self.retractor = retractor
-        self._planner = DeletionPlanner(env, publisher, retractor)
+        self.planner = DeletionPlanner(env, publisher, retractor)
         self.erased_words = RecentlyErasedWords(env)
 
     async def delete_one(self, ref: str, options: RetractOptions) -> Retracted:
@@ -94,7 +94,7 @@ class DeletionService:
             search = WordSearch(self._store, self._publisher.people, request)
             async for progress in search.run():
                 yield progress
-        plan = await self._planner.plan(request, search)
+        plan = await self.planner.plan(request, search)
         if request.dry_run:
             yield await self._preview(plan, is_single=is_single)
             return
@@ -192,9 +192,9 @@ class DeletionService:
         """Carry out an erasure plan. In the same commit, delete the files that the erasure leaves unused."""
 
         def read(db: sqlite3.Connection) -> tuple[list[FilePlan], TransactionStep | None]:
-            files = self._planner.plan_unused_attachments(db, plan.lost_records, erases_others=erases_others)
+            files = self.planner.plan_unused_attachments(db, plan.lost_records, erases_others=erases_others)
             if plan.erases_whole_item and not moved:
-                files += self._planner.plan_annexes(db, [plan.state.item], erases_others=erases_others)
+                files += self.planner.plan_annexes(db, [plan.state.item], erases_others=erases_others)
             if not plan.erases_whole_item:
                 return files, None
             return files, self.retractor.prepare_fingerprints(db, plan.state.item)

@@ -204,15 +204,21 @@ def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) ->
     linked_from = {
         cid: version for version in dropped for cid in linked_ids(db, version) if cid != version.item_id
     }
-    linking_query = f"SELECT id FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND shown AND item <> ?1"  # noqa: S608
     return [
         state
         for cid, note in linked_from.items()
         if (state := state_of(db, cid)).audience == note.audience
         and (item_location := place_of(db, cid)) is not None
         and item_location.is_attached
-        and ids.issuperset(record_id for (record_id,) in db.execute(linking_query, (cid,)))
+        and ids.issuperset(_linking_versions(db, cid))
     ]
+
+
+def _linking_versions(db: sqlite3.Connection, file: Cid) -> Iterator[Cid]:
+    """Yield the versions that link to any id of a file, except the notices that its own moves have left."""
+    ids = (file, *earlier_items(db, file))
+    query = f"SELECT id, item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND shown"  # noqa: S608
+    return (version for cid in ids for version, item in db.execute(query, (cid,)) if item not in ids)
 
 
 def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:

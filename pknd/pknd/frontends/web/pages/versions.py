@@ -75,7 +75,7 @@ async def _show_history(request: web.Request) -> web.StreamResponse:
     paging = Paging(page, history.total)
     has_old_versions = await items.has_old_versions(item)
     lost_note_warnings: tuple[str, ...] = ()
-    if has_old_versions:
+    if has_old_versions or item.earlier:
         # The user may have no right to drop them, which the form then says.
         with contextlib.suppress(DomainError):
             lost_note_warnings = (await items.old_versions.preview_drop(item.item)).warnings
