@@ -214,7 +214,7 @@ class OldVersions:
             plan = self._plan_drop(db, ref)[0]
             notices = earlier_notices(db, plan.state.item)
             plans = [*(self._plan_pre_move_drop(db, notice) for notice in notices), plan]
-            by_file = {}
+            by_file: dict[str, str] = {}
             for file in self._find_old_attachments(db, plan.state):
                 by_file |= file.warnings
             by_file |= self._warn_of_unused(db, plans)

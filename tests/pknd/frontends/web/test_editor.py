@@ -7,6 +7,7 @@ from lxml import html
 
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.summaries import ListFilter
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from tests.support.authoring import TEXT, friends, reaches, seen
@@ -41,6 +42,19 @@ async def test_files_outlast_a_refusal_and_go_with_their_note(anna: Inside, brow
     assert (await seen(anna.daemon, note.hidden_comments[0][6:-3])).audience == "private"
     await items.retract(note.item)
     assert 200 not in [(await browser.get(one))[0] for one in pictures]
+
+
+@pytest.mark.slow
+async def test_a_moved_note_names_the_picture_that_goes_with_its_past(anna: Inside, browser: Browser) -> None:
+    blank = (await browser.get("/write"))[1]
+    await submit(
+        browser, blank, ("stove.png", photo("PNG")), title="Cabin", text="![](stove.png)", to="private"
+    )
+    await anna.daemon.items.service.edit("Cabin", EditRequest(text="The stove is sold."))
+    await anna.daemon.items.audience_changer.change("Cabin", ReadersRequest("trusted", confirmed=True))
+    page = (await browser.get(f"/items/{(await titles(anna))['Cabin']}/history"))[1]
+    [form] = html.fromstring(page).xpath("//details[@id='drop']")
+    assert "'stove.png' is erased" in form.text_content()
 
 
 @pytest.mark.slow
